@@ -96,7 +96,8 @@ func TestReadOnlyTokenOnEveryRoute(t *testing.T) {
 		}
 
 		want := []string{
-			"countStoredVersions", "getCookies", "getRaft", "getRollout", "getStatus", "getTop", "getTrouble", "getVersion", "listDeadLetters", "listEvents", "listLosses",
+			"countStoredVersions", "getCookies", "getForecast", "getRaft", "getRollout", "getStatus", "getTop", "getTrouble", "getVersion",
+			"listCopies", "listDeadLetters", "listEvents", "listLosses",
 			"listMembers", "listOwners", "listQuarantined", "listRollouts", "listVersions", "locateProcess", "planRollout",
 		}
 		if diff := cmp.Diff(want, allowed); diff != "" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -67,6 +68,38 @@ func TestSystemdUnit(t *testing.T) {
 		t.Errorf("%s: the program has %+v", name, cfg)
 	} else if dir := path.Dir(cfg.CookieFile); !strings.Contains(read(t, name), "\nReadWritePaths="+dir+"\n") {
 		t.Errorf("%s: a cookie rotation cannot rename files in %s", name, dir)
+	}
+}
+
+// The files that add --production also add all that it requires.
+func TestProductionOverlays(t *testing.T) {
+	token := path.Join(t.TempDir(), "token")
+	if err := os.WriteFile(token, []byte("gateway-token"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	variable := regexp.MustCompile(`(?m)^(?:Environment=| +)(SEGUE_\w+)(?:=|: )(\S+)`)
+
+	for base, overlay := range map[string]string{
+		"deploy/swarm/stack.yml":           "deploy/swarm/production.yml",
+		"deploy/systemd/donation@.service": "deploy/systemd/production.conf",
+	} {
+		var environ []string
+
+		for _, m := range variable.FindAllStringSubmatch(read(t, base)+read(t, overlay), -1) {
+			if m[1] == "SEGUE_GATEWAY_TOKEN_FILE" {
+				m[2] = token
+			}
+
+			environ = append(environ, m[1]+"="+m[2])
+		}
+
+		cfg := settings(t, overlay, environ)
+		cfg.App, cfg.Release = "donation", "1.0.0"
+
+		if err := cfg.Validate(); err != nil || cfg.Mirrors != 1 {
+			t.Errorf("%s gives %d mirrors and the error %v, want one mirror", overlay, cfg.Mirrors, err)
+		}
 	}
 }
 
@@ -148,6 +181,17 @@ func TestAlerts(t *testing.T) {
 		for metric := range used {
 			if !metrics[metric] {
 				t.Errorf("alert %s is about %s, which does not exist", r.Alert, metric)
+			}
+		}
+	}
+}
+
+// An image with Segue 0.4.0 exits on a gate that it does not know, so a rollback needs files that list none.
+func TestShippedGatesSuitThePreviousVersion(t *testing.T) {
+	for _, name := range []string{"deploy/helm/segue/values.yaml", "deploy/swarm/stack.yml", "deploy/systemd/donation@.service", "docker-compose.yml"} {
+		for _, want := range []string{`rollout.gates\W+answers, ?errors, ?latency\W?$`, `rollout.resources\W+true`} {
+			if !regexp.MustCompile("(?im)" + want).MatchString(read(t, name)) {
+				t.Errorf("%s has no line that matches %s", name, want)
 			}
 		}
 	}

@@ -24,3 +24,12 @@ func TestReadmeShowsCode(t *testing.T) {
 		t.Errorf("%s has %d lines, want at most 60: it is shown to people who decide whether to read on", minimal, lines)
 	}
 }
+
+// "make browser" runs this program.
+func TestLiveGuideShowsTheChat(t *testing.T) {
+	for _, file := range []string{"examples/chat/main.go", "examples/chat/page.html"} {
+		if !strings.Contains(read(t, "docs/guides/live.md"), read(t, file)) {
+			t.Errorf("docs/guides/live.md does not show %s as it is", file)
+		}
+	}
+}

@@ -10,7 +10,7 @@ import (
 // tools are the targets of the Makefile that are not suites. Any other target must be run by a script.
 var tools = []string{
 	"help", "ci", "nightly", "bench", "docs", "golden", "fmt", "demo", "dist",
-	"image", "cookie", "compose", "up", "next", "rollout", "undo", "down", "variables",
+	"image", "cookie", "compose", "up", "next", "rollout", "undo", "down", "variables", "overlay",
 }
 
 // invocations returns the arguments of each call of make in a script, by target.

@@ -4,6 +4,7 @@ package docs_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,9 +21,38 @@ import (
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 
-	script, outputs := tutorialScript(t, withFreePorts(t, withDefaultAddrs(read(t, "docs/tutorial.md"))))
+	runPage(t, withFreePorts(t, withDefaultAddrs(read(t, "docs/tutorial.md"))))
+}
+
+// TestProductionGuide runs that guide on the two releases of the tutorial. It departs from the text only in using
+// shorter stages and a loopback network of its own.
+func TestProductionGuide(t *testing.T) {
+	t.Parallel()
+
+	sources := regexp.MustCompile("(?s)`(?:page|main).go`:\n\n```go\n.*?```\n").FindAllString(read(t, "docs/tutorial.md"), -1)
+	if len(sources) != 3 {
+		t.Fatalf("the tutorial has %d source files, want page.go, main.go and the second page.go", len(sources))
+	}
+
+	sh := func(script string) string { return "```sh\n" + script + "\n```\n" }
+	build := func(release string) string {
+		return sh(`go -C "$CHECKOUT" build -o "$PWD/pages-` + release + `" "$PWD"/*.go`)
+	}
+	network := fmt.Sprintf("127.%d.%d.", 1+rand.N(99), rand.N(256))
+
+	runPage(t, sh(`mkdir pages; cd pages; go -C "$CHECKOUT" install ./cmd/segue; segue cookie gen cookie`)+
+		sources[0]+sources[1]+build("1.0.0")+sources[2]+build("1.1.0")+
+		sh("export SEGUE_ROLLOUT_STAGE_TIME=1s SEGUE_ROLLOUT_BAKE=1s")+
+		strings.ReplaceAll(read(t, "docs/guides/production.md"), "127.0.1.", network))
+}
+
+// runPage runs the blocks of a page, and checks that the output which it shows appears in order.
+func runPage(t *testing.T, page string) {
+	t.Helper()
+
+	script, outputs := tutorialScript(t, page)
 	if len(outputs) == 0 {
-		t.Fatal("the tutorial shows no output")
+		t.Fatal("the page shows no output")
 	}
 
 	dir, bin := t.TempDir(), t.TempDir()

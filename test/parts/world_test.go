@@ -88,6 +88,8 @@ func (w *world) launchOn(name, release string) *machine {
 		cfg.Durability, cfg.Store = node.DurabilitySync, w.disk(name).Open()
 	}
 
+	cfg.PackIdle = true
+
 	if w.place.form == passive {
 		cfg.PassivateAfter = time.Second
 	}

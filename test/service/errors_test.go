@@ -110,7 +110,8 @@ func TestPanickingQueryIsRecovered(t *testing.T) {
 				t.Errorf("call %d: %v", i, err)
 			}
 
-			if p := problem(t, n, http.MethodPost, "a/"+message); p.Code != segue.ErrPoisoned.Code() || p.Recovered != (i == 0) {
+			p := problem(t, n, http.MethodPost, "a/"+message)
+			if p.Code != segue.ErrPoisoned.Code() || p.Recovered != (i == 0) || p.Recovered == strings.Contains(p.Title, "poisoned") {
 				t.Errorf("request %d: %+v", i, p)
 			}
 		}

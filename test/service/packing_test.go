@@ -47,7 +47,7 @@ func packingKind(name string, parts []schema.Part, options ...node.KindOption) n
 func TestIdleStatesArePacked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, CallTimeout: time.Minute, Kinds: []node.Kind{
+		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, PackIdle: true, CallTimeout: time.Minute, Kinds: []node.Kind{
 			packingKind("plain", nil),
 			packingKind("inline", nil, node.NonBlocking()),
 			packingKind("expiring", nil, node.ExpireIdle(time.Minute)),
@@ -93,7 +93,7 @@ func TestImportPacksAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const last = 10_010
 
-		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, Kinds: []node.Kind{packingKind("plain", nil)}})
+		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, PackIdle: true, Kinds: []node.Kind{packingKind("plain", nil)}})
 		call := func(key int) packingReport {
 			got, err := node.Call[packingReport](t.Context(), n.Node, fmt.Sprint("plain/", key), packItem{})
 			must(t, err)

@@ -54,3 +54,31 @@ func TestPatchKeepsConcurrentWrites(t *testing.T) {
 		}
 	})
 }
+
+func TestPatchDoesNotSplitSharedPointers(t *testing.T) {
+	type pair struct {
+		N    int
+		A, B *int
+	}
+
+	relink := schema.AfterLoad(func(p *pair) error { p.B = p.A; return nil })
+	link := node.Init(func(string) pair { shared := new(1); return pair{A: shared, B: shared} })
+	linked := node.On("linked", func(_ *node.Turn, p *pair, _ tick) (bool, error) { return p.A == p.B, nil })
+
+	synctest.Test(t, func(t *testing.T) {
+		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{
+			node.NewKind(schema.MustDefine[pair]("plain", 1), link, linked),
+			node.NewKind(schema.MustDefine[pair]("relinked", 1, relink), link, linked),
+		}})
+
+		for process, want := range map[string]error{"plain/a": segue.ErrRefused, "relinked/a": nil} {
+			before, _ := node.Call[bool](t.Context(), n.Node, process, tick{})
+			_, err := n.Admin().PatchProcess(t.Context(), admin.PatchRequest{Process: process, Patch: []byte(`{"N": 5}`)})
+			after, _ := node.Call[bool](t.Context(), n.Node, process, tick{})
+
+			if !errors.Is(err, want) || !before || !after {
+				t.Errorf("patch of %s = %v, want %v; shared before %v, after %v", process, err, want, before, after)
+			}
+		}
+	})
+}
