@@ -1,4 +1,5 @@
-// Stylecheck holds Go source to one statement a line. Its arguments are the files to check.
+// Stylecheck holds Go source to one statement a line and to 140 columns, and rejects decisions that depend on the
+// wording of a message. Its arguments are the files to check.
 package main
 
 import (
@@ -9,28 +10,71 @@ import (
 	"go/types"
 	"os"
 	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// The width of lines outside tests, whose tables keep one case a line.
+const (
+	maxColumns = 140
+	tabColumns = 4
 )
 
 func main() {
-	files, status := token.NewFileSet(), 0
+	status := 0
 
 	for _, name := range os.Args[1:] {
-		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+		source, err := os.ReadFile(name)
+
+		var findings []string
+		if err == nil {
+			findings, err = checkFile(name, string(source))
+		}
+
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(2)
 		}
 
-		for n := range ast.Preorder(file) {
-			if advice := check(n); advice != "" {
-				fmt.Printf("%s: %s\n", files.Position(n.Pos()), advice)
+		for _, finding := range findings {
+			fmt.Println(finding)
 
-				status = 1
-			}
+			status = 1
 		}
 	}
 
 	os.Exit(status)
+}
+
+// checkFile returns the advice for a file, whose name is relative to the root of the repository.
+func checkFile(name, source string) (findings []string, err error) {
+	files := token.NewFileSet()
+
+	file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+
+	lines := strings.Split(source, "\n")
+	for i, line := range lines {
+		columns := utf8.RuneCountInString(line) + (tabColumns-1)*strings.Count(line, "\t")
+		if columns > maxColumns && !strings.HasSuffix(name, "_test.go") && !ast.IsGenerated(file) {
+			findings = append(findings, fmt.Sprintf("%s:%d: wrap this line of %d columns at %d", name, i+1, columns, maxColumns))
+		}
+	}
+
+	for n := range ast.Preorder(file) {
+		at, advice := files.Position(n.Pos()), check(n)
+		if matchesProse(n) && !mayMatchProse(name, lines[max(at.Line-2, 0)]) {
+			advice = proseAdvice
+		}
+
+		if advice != "" {
+			findings = append(findings, fmt.Sprintf("%s: %s", at, advice))
+		}
+	}
+
+	return findings, nil
 }
 
 // check returns advice on what to change in a syntax node, or "".

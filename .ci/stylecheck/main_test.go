@@ -3,6 +3,7 @@ package main
 import (
 	"go/ast"
 	"go/parser"
+	"strings"
 	"testing"
 )
 
@@ -32,6 +33,32 @@ func TestCheck(t *testing.T) {
 
 		if got != want {
 			t.Errorf("%s: %d findings, want %d", source, got, want)
+		}
+	}
+}
+
+func TestCheckFile(t *testing.T) {
+	const match = `_ = strings.Contains(err.Error(), "parked")`
+
+	for _, tt := range []struct {
+		file, source string
+		want         int
+	}{
+		{"a.go", "\t//" + strings.Repeat("é", 134), 0},
+		{"a.go", "\t//" + strings.Repeat("é", 135), 1},
+		{"a.go", match, 1},
+		{"a_test.go", match, 0},
+		{"internal/wiretext/a.go", match, 0},
+		{"a.go", "//stylecheck:prose an error of the library\n" + match, 0},
+		{"a.go", "//stylecheck:prose \n" + match, 1},
+		{"a.go", `_ = pattern.MatchString(strings.ToLower(p.Detail))`, 1},
+		{"a.go", `_ = ro.Message == noNodeLeft(ro.To)`, 1},
+		{"a.go", `switch err.Error() {}`, 1},
+		{"a.go", `_ = ro.Message == "" || a.Error() == b.Error()`, 0},
+	} {
+		got, err := checkFile(tt.file, "package a\nfunc f() {\n"+tt.source+"\n}")
+		if err != nil || len(got) != tt.want {
+			t.Errorf("%s in %s: findings %q, %v; want %d", tt.source, tt.file, got, err, tt.want)
 		}
 	}
 }
