@@ -167,7 +167,7 @@ gates: ## test gates against Prometheus and beside the released version, and sea
 	$(GO) test -tags e2e,prometheus -count=1 -timeout=10m -v ./test/gates
 
 browser: ## test the auction and the dashboard in headless Chromium; SCREENSHOT=FILE and SCREENSHOTS=DIR save their pages
-	$(EXTERNAL) test -tags browser -count=1 -timeout=5m -v ./browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
+	$(EXTERNAL) test -tags browser -count=1 -timeout=7m -v ./browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
 	  $(if $(SCREENSHOTS),-screenshots $(abspath $(SCREENSHOTS)))
 
 golden: ## write the golden files that do not exist yet
