@@ -29,8 +29,12 @@ SEEDS  ?= 500
 # The large cluster.
 NODES  ?= 100
 SHARDS ?= 256
-# A simulation runs on one processor, where a seed usually repeats, and keeps its files in memory.
-SIMULATE := $(GO) test -count=1 -timeout=2h -exec 'env GOMAXPROCS=1 GOGC=400 $(shell [ ! -w /dev/shm ] || echo TMPDIR=/dev/shm)'
+# A simulation runs on one processor, and keeps its files in memory.
+SIMULATION_ENV := env GOMAXPROCS=1 GOGC=400 $(shell [ ! -w /dev/shm ] || echo TMPDIR=/dev/shm)
+SIMULATE := $(GO) test -count=1 -timeout=2h -exec '$(SIMULATION_ENV)'
+# With this runtime a seed repeats exactly. REPLAY=off selects the ordinary one, which preempts goroutines.
+REPLAY ?= on
+SEEDED := $(if $(filter off,$(REPLAY)),,-overlay=dist/replay/overlay.json)
 
 # Release archives.
 VERSION   := $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' version.go)
@@ -94,11 +98,20 @@ versions: ## run e2e with two Segue versions; the old release is built from the 
 	E2E_FORMER=$(CURDIR)/dist/former.test $(MAKE) e2e
 
 redeploy: ## replace, roll out and kill real processes, including those of the released commits; needs PostgreSQL's server programs
-	$(GO) test -tags e2e -count=1 -timeout=18m -parallel=4 -v ./test/redeploy
+	$(GO) test -tags e2e -count=1 -timeout=25m -parallel=4 -v ./test/redeploy
 
 .PHONY: badreleases
 badreleases: ## deploy ROLLOUTS releases that panic, hang or exit, without a store and on each; needs PostgreSQL's server programs
 	$(GO) test -tags e2e -count=1 -timeout=2h -parallel=3 -v -run TestBadReleases ./test/redeploy -args -rollouts $(or $(ROLLOUTS),50)
+
+.PHONY: trials platform-trials
+trials: ## deploy nine faulty releases and a sound one under HTTP and WebSocket clients; TRIALS selects some; leaks and loops need a quiet machine
+	$(GO) test -tags e2e -count=1 -timeout=40m -v -run '$(TRIALS)' ./test/rooms
+
+platform-trials: image dist/systemd.tar ## deploy releases with faulty routes under Swarm and systemd; needs root and debootstrap
+	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-rooms ./test/rooms/service
+	$(GO) test -count=1 -tags container,engine -timeout 35m -v -run 'FaultyRoutes/$(TRIALS)' \
+	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/containers
 
 api: ## check that the exported API is compatible with each commit in .ci/released
 	$(GO) -C .ci/apicheck test
@@ -117,7 +130,16 @@ soak: ## kill nodes at every step of a session for SOAK
 	$(EXTERNAL) test -tags soak -count=1 -timeout=0 -v -run TestSoak ./e2e -args -budget $(SOAK) -progress $(CURDIR)/dist/soak.json
 
 netns: ## inject every fault into six hosts with their own networks and disks; needs root
-	$(EXTERNAL) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run TestFaults ./e2e
+	$(EXTERNAL) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run TestFaults ./e2e -args -fault-seed $(SEED)
+
+.PHONY: failover throttled
+failover: ## measure the outages after KILLS crashes and lost machines beside Segue 0.4.0, and in clusters of both versions
+	$(GO) test -tags e2e -count=1 -timeout=40m -parallel=2 -v -run 'Outages|Mixed' ./test/failover -args -kills $(or $(KILLS),10)
+
+throttled: ## run saturated nodes with the shortest failover time for ten minutes, each limited to MILLICORES; needs root
+	$(GO) build -o dist/failover/current/ ./test/failover/service
+	$(GO) test -tags e2e -count=1 -timeout=20m -v -exec "$(AS_ROOT)" -run Throttled ./test/failover \
+	  -args -programs $(CURDIR)/dist/failover -millicores $(or $(MILLICORES),100)
 
 .PHONY: powerloss
 powerloss: ## kill all nodes of a durable cluster KILLS times on each store; needs PostgreSQL's server programs
@@ -131,6 +153,10 @@ postgres: ## the tests that need PostgreSQL's server programs; each starts its o
 .PHONY: surroundings
 surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
 	$(GO) test -tags e2e -count=1 -timeout=8m -parallel=4 ./test/surroundings ./test/memorycap
+
+.PHONY: overload
+overload: ## flood, kill and replace nodes under a memory limit, as drawn from SEED; Linux only
+	$(GO) test -tags e2e -count=1 -timeout=14m -parallel=4 ./test/overload -args -seed $(SEED)
 
 .PHONY: passivation
 passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited to LIMIT MiB; Linux only
@@ -159,14 +185,14 @@ bench: ## run the benchmarks, with output for benchstat
 docs: ## regenerate the reference pages from the code
 	$(GO) test -tags programs -count=1 -run Reference ./test/docs -update
 
-tutorial: ## run the tutorial and segue dev outside the checkout; needs curl
-	$(GO) test -tags e2e -count=1 -run 'TestTutorial|TestDev' ./test/docs
+tutorial: ## run the tutorial, the production guide and segue dev outside the checkout; needs curl and promtool
+	$(GO) test -tags e2e -count=1 -run 'TestTutorial|TestProductionGuide|TestDev' ./test/docs
 
 .PHONY: gates
 gates: ## test gates against Prometheus and beside the released version, and search all output for secrets; needs prometheus and postgresql
 	$(GO) test -tags e2e,prometheus -count=1 -timeout=10m -v ./test/gates
 
-browser: ## test the auction and the dashboard in headless Chromium; SCREENSHOT=FILE and SCREENSHOTS=DIR save their pages
+browser: ## test live pages and the dashboard in headless Chromium; needs nginx; SCREENSHOT=FILE and SCREENSHOTS=DIR save their pages
 	$(EXTERNAL) test -tags browser -count=1 -timeout=7m -v ./browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
 	  $(if $(SCREENSHOTS),-screenshots $(abspath $(SCREENSHOTS)))
 
@@ -176,7 +202,7 @@ golden: ## write the golden files that do not exist yet
 fmt: ## format and order imports
 	$(GCL) fmt
 
-lint: ## run golangci-lint, verify its configuration, and check for one statement a line
+lint: ## run golangci-lint, verify its configuration, and run .ci/stylecheck
 	$(GO) test ./.ci/stylecheck
 	git ls-files '*.go' ':!*/testdata/*' | xargs $(GO) run ./.ci/stylecheck
 	$(GCL) config verify
@@ -226,19 +252,36 @@ simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then wit
 	$(SIMULATE) -tags simulation -v -run TestReleases ./test/years -args -releases 200 || failed=1; \
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
-orchestrate: ## simulate SEEDS redeployments by readiness and SIGTERM, starting at SEED
-	$(SIMULATE) -run TestOrchestrator ./test/sim -args -seed $(SEED) -seeds $(SEEDS)
+.PHONY: overlay replay
+overlay: # the seeded runtime
+	$(GO) run ./.ci/replay overlay dist/replay
 
-swarm: ## simulate SEEDS combinations of features, faults and mistakes, starting at SEED; logs of failures go to dist/swarm
-	mkdir -p dist/swarm
-	$(GO) list -test -export ./test/swarm >/dev/null # compiles once for both halves
-	half=$$(($(SEEDS) / 2)); \
-	$(SIMULATE) -run '^TestSwarm$$' ./test/swarm -args -seed $(SEED) -seeds $$half -logs $(CURDIR)/dist/swarm & \
-	$(SIMULATE) -run '^TestSwarm$$' ./test/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs $(CURDIR)/dist/swarm || failed=1; \
+replay: overlay ## require SEEDS seeds of the swarm and of the orchestrator, starting at SEED, to log identically alone and in a batch
+	$(GO) test ./.ci/replay
+	$(GO) test -c $(SEEDED) -o dist/replay/ ./test/swarm ./test/sim
+	$(GO) run -exec '$(SIMULATION_ENV)' ./.ci/replay compare dist/replay/swarm.test TestSwarm $(SEED) $(SEEDS) & \
+	$(GO) run -exec '$(SIMULATION_ENV)' ./.ci/replay compare dist/replay/sim.test TestOrchestrator $(SEED) $(SEEDS) || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
 
+orchestrate: overlay ## simulate SEEDS redeployments by readiness and SIGTERM, starting at SEED
+	$(SIMULATE) $(SEEDED) -run TestOrchestrator ./test/sim -args -seed $(SEED) -seeds $(SEEDS)
+
+swarm: overlay ## simulate SEEDS combinations of features, faults and mistakes, starting at SEED; logs of failures go to dist/swarm
+	mkdir -p dist/swarm
+	$(GO) list $(SEEDED) -test -export ./test/swarm >/dev/null # compiles once for both halves
+	half=$$(($(SEEDS) / 2)); \
+	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $(SEED) -seeds $$half -logs $(CURDIR)/dist/swarm & \
+	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs $(CURDIR)/dist/swarm || failed=1; \
+	wait $$! && [ -z "$${failed-}" ]
+
+.PHONY: reach
+reach: SEEDS = 0
+reach: overlay ## take each way into service under each condition, in one cycle of seeds (or SEEDS) from SEED, and print the table
+	mkdir -p dist/reach
+	$(SIMULATE) $(SEEDED) -v -run '^TestReach$$' ./test/swarm -args -seed $(SEED) -seeds $(SEEDS) -logs $(CURDIR)/dist/reach
+
 .PHONY: gate-rates
-gate-rates: ## measure false alarms and detection of the default gates in ROLLOUTS simulated rollouts, with the published seeds
+gate-rates: ## measure false alarms and detection of the errors, latency and resources gates in ROLLOUTS simulated rollouts, with the published seeds
 	$(SIMULATE) -tags simulation -v -run TestRates ./node/internal/gates -args -rollouts $(or $(ROLLOUTS),200)
 
 scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and a rollout
@@ -273,16 +316,19 @@ image: ## build the example's images, without downloads
 	  CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-$$r ./examples/donation/v$$r; \
 	  docker build --quiet --build-arg RELEASE=$$r -t segue-donation:$$r .; done
 
-cookie: ## generate the containers' secrets if they are missing
+cookie: ## generate the containers' secrets if they are missing; only a new installation gets a gateway token
 	install -d $(SEGUE_SECRETS)
+	[ -e $(SEGUE_SECRETS)/cookie ] || [ -e $(SEGUE_SECRETS)/gateway-token ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/gateway-token
 	[ -e $(SEGUE_SECRETS)/cookie ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/cookie
 	[ -e $(SEGUE_SECRETS)/admin-token ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/admin-token
-	if [ $$(id -u) = 0 ]; then chown $(SEGUE_USER) $(SEGUE_SECRETS)/cookie $(SEGUE_SECRETS)/admin-token; fi
+	if [ $$(id -u) = 0 ]; then chown $(SEGUE_USER) $(SEGUE_SECRETS)/cookie $(SEGUE_SECRETS)/*-token; fi
 
 compose: image cookie ## prepare "docker compose up": images, secrets and .env
 	touch "$(ENV_FILE)"
 	others=$$(sed -E '/^SEGUE_(SECRETS|USER)=/d' "$(ENV_FILE)"); \
 	printf '%s\n' $${others:+"$$others"} "SEGUE_SECRETS=$$SEGUE_SECRETS" "SEGUE_USER=$$SEGUE_USER" >"$(ENV_FILE)"
+	if [ -e $(SEGUE_SECRETS)/gateway-token ] && ! grep -q '^SEGUE_PRODUCTION=' "$(ENV_FILE)"; then \
+	  printf '%s\n' SEGUE_PRODUCTION=true SEGUE_GATEWAY_TOKEN_FILE=/run/segue/gateway-token >>"$(ENV_FILE)"; fi
 
 up: compose ## start three nodes of release 1.0.0 in containers
 	$(COMPOSE) up -d

@@ -20,6 +20,7 @@ func additions(module string, changes []apidiff.Change) []string {
 	var names []string
 
 	for _, change := range changes {
+		//stylecheck:prose apidiff describes a change only in text
 		name, added := strings.CutSuffix(change.Message, ": added")
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "package "+module+"/"), "./")
 

@@ -52,6 +52,7 @@ func run(args []string) error {
 	var breaks []string
 
 	for _, change := range changes {
+		//stylecheck:prose apidiff describes a change only in text
 		if !change.Compatible && !strings.HasPrefix(change.Message, "Version: value changed") {
 			breaks = append(breaks, change.Message)
 		}
