@@ -117,15 +117,16 @@ func (f *fixture) relay(ctx context.Context, l *load, r relay) {
 	f.t.Logf("%+v: %v", r, time.Since(began).Round(time.Millisecond))
 }
 
-// succeed starts a node of the other release beside the only one and lets it take
+// succeed starts a node of the next release beside the only one and lets it take
 // over, until a change of who votes was made. The node that made it waits there.
 func (f *fixture) succeed(ctx context.Context, l *load, at step, former *child) (next *child) {
 	f.t.Helper()
 
-	to := newRelease
-	if former.spec.Release == newRelease {
-		to = oldRelease
-	}
+	// Three releases take turns. A return to the previous one counts as an undo, and would move the vote before
+	// the former node is stopped.
+	const third = "1.0.2"
+
+	to := map[string]string{oldRelease: newRelease, newRelease: third, third: oldRelease}[former.spec.Release]
 
 	f.add(nodeSpec{Release: to})
 	next = f.nodes[len(f.nodes)-1]
