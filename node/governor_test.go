@@ -365,3 +365,36 @@ func TestGovernorShedsMirrors(t *testing.T) {
 		}
 	})
 }
+
+// A node creates processes up to 85% of its limit, so it must accept their mirrors beyond 75%.
+func TestGovernorAcceptsMissingMirrorsAsLastResort(t *testing.T) {
+	t.Parallel()
+
+	kind := walletKind(node.Mirrors(1))
+
+	runGoverned(t, kind, func(g governed) {
+		cfg := releaseWith("1.0.0", kind)
+		mib := limitedTo100MiB(&cfg)
+		mib.Store(91)
+		g.Start(cfg)
+
+		for i := range 50 {
+			if _, err := node.Call[struct{}](g.ctx, g.n.Node, fmt.Sprint("wallet/", i), paid{Cents: 1}); err != nil {
+				g.tb.Fatal(err)
+			}
+		}
+
+		for _, step := range []struct {
+			mib      uint64
+			mirrored bool
+		}{{91, false}, {86, true}} {
+			mib.Store(step.mib)
+			time.Sleep(time.Minute)
+
+			owners, err := g.n.Admin().Owners(g.tb.Context(), admin.OwnerFilter{})
+			if err != nil || slices.ContainsFunc(owners, func(o admin.Owner) bool { return (o.Mirror != "") != step.mirrored }) {
+				g.tb.Errorf("at %d%%, owners = %+v, %v; want mirrored = %t", step.mib, owners, err, step.mirrored)
+			}
+		}
+	})
+}

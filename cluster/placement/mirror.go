@@ -69,6 +69,20 @@ func mirrorHosts(t *ownership.Table) []segue.NodeID {
 	return withHeadroom(t, Eligible(t, func(m *ownership.Member) bool { return !m.Suspended }))
 }
 
+// lastResortMirrors returns the nodes that accept a shard's only mirror even if they are low on memory.
+func lastResortMirrors(t *ownership.Table, s *ownership.Shard) []segue.NodeID {
+	const acceptsBelow = 90 // percent of the memory limit
+
+	return Eligible(t, func(m *ownership.Member) bool {
+		p := t.Profiles[m.Node]
+		if p.MemoryPercent > 0 { // Segue 0.4.0 reports no usage, and has no last resort
+			p.LowMemory = p.MemoryPercent >= acceptsBelow
+		}
+
+		return m.Node != s.Owner && !m.Suspended && !p.Declines()
+	})
+}
+
 // replaceable reports whether the owner of a shard will itself end the current mirror, after it has synchronized a
 // new mirror on one of hosts.
 func replaceable(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) bool {
@@ -101,6 +115,10 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	}
 
 	others := slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool { return id == s.Owner })
+	if len(others) == 0 && s.Mirror.Session == 0 {
+		others = lastResortMirrors(t, s)
+	}
+
 	others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() })
 	if !active {
 		others = prefer(others, ofRelease)

@@ -55,7 +55,7 @@ func (Func) Refresh() {}
 type Governor struct {
 	// Requests is the memory for admin and gateway requests.
 	Requests *membudget.Pool
-	// LastResort reports whether shards that must move have no other node to go to. It is optional, and set before use.
+	// LastResort reports whether a moving shard or a missing mirror has no other node to go to. It is optional, and set before use.
 	LastResort func() bool
 
 	meter    Meter
