@@ -138,7 +138,7 @@ func (a *app) classify(ctx context.Context, cmd *cobra.Command, err error) (code
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return exitUnavailable, "pass the CA certificate that signed the node's certificate with --ca-file or SEGUE_CA_FILE"
 	case errors.Is(err, admin.ErrUnreachable):
-		return exitUnavailable, "set --addr or SEGUE_ADDR to the admin address of a running node"
+		return exitUnavailable, "set --addr or SEGUE_ADDR to the admin address of a running node, which its --admin sets"
 	}
 
 	return exitUnexpected, ""
