@@ -246,3 +246,18 @@ func TestRingDropsTheOldest(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartAtTheSameAddressIsNoDuplicate(t *testing.T) {
+	tb := newTable("self", [8]byte{})
+	p := testPeer(t, 1, 0)
+
+	for i, addr := range []netip.AddrPort{someAddr, someAddr, netip.MustParseAddrPort("10.0.0.2:7946")} {
+		p.name = gossipName(segue.NodeName{App: "shop", Release: "1.0.0", Host: "h1"}, uint64(i+1))
+		p.addr = addr
+		tb.seen(p, time.Now())
+	}
+
+	if diff := cmp.Diff([]EventKind{EventJoined, EventJoined, EventJoined, EventDuplicate}, kinds(tb)); diff != "" {
+		t.Errorf("events (-want +got):\n%s", diff)
+	}
+}

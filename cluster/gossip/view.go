@@ -12,12 +12,12 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// namesakes returns the other live members with the name of r.
+// namesakes returns the live members with the name of r at other addresses. One at the same address is a former run.
 func (t *table) namesakes(r *record) []*record {
 	var others []*record
 
 	for _, o := range t.records {
-		if o != r && o.Name == r.Name && o.Status.Live() {
+		if o.GossipAddr != r.GossipAddr && o.Name == r.Name && o.Status.Live() {
 			others = append(others, o)
 		}
 	}
