@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -122,11 +123,10 @@ func (f *fixture) relay(ctx context.Context, l *load, r relay) {
 func (f *fixture) succeed(ctx context.Context, l *load, at step, former *child) (next *child) {
 	f.t.Helper()
 
-	// Three releases take turns. A return to the previous one counts as an undo, and would move the vote before
-	// the former node is stopped.
-	const third = "1.0.2"
-
-	to := map[string]string{oldRelease: newRelease, newRelease: third, third: oldRelease}[former.spec.Release]
+	// A return to the release that the last rollout replaced counts as an undo, and would move the vote before the
+	// former node is stopped. One relay changes the release without a rollout, so avoiding that takes four.
+	releases := []string{oldRelease, newRelease, "1.0.2", "1.0.3"}
+	to := releases[(slices.Index(releases, former.spec.Release)+1)%len(releases)]
 
 	f.add(nodeSpec{Release: to})
 	next = f.nodes[len(f.nodes)-1]
