@@ -91,6 +91,20 @@ func finish(ctx tab, t *testing.T) {
 	t.Log(summary)
 }
 
+// awaitRedundancy waits until any node can be killed. A healthy status does not imply that: nodes that stop just
+// before the others give up their votes, and are promoted some time after their restart.
+func awaitRedundancy(t *testing.T, operator *admin.Client) {
+	t.Helper()
+	fleettest.Eventually(t, "the cluster tolerates the loss of a node", func() error {
+		s, err := operator.Status(t.Context())
+		if err == nil && (s.Tolerates < 1 || s.Shards.Mirrored < s.Shards.Total) {
+			err = fmt.Errorf("%d of %d voters are healthy, and the shards are %+v", s.VotersHealthy, s.Voters, s.Shards)
+		}
+
+		return err
+	})
+}
+
 // Pages behind nginx, each with 20 streams and 20 calls in flight, go through a rollout that changes their types,
 // its undo, a restart of all nodes and a kill.
 func TestPagesSurviveDeploys(t *testing.T) {
@@ -156,6 +170,7 @@ func TestPagesSurviveDeploys(t *testing.T) {
 	launch("1.0.0", 0, 1, 2)
 	settle("1.0.0", 3)
 	advance(t, 2, old)
+	awaitRedundancy(t, operator)
 
 	nodes[slices.IndexFunc(nodes[:3], func(n *fleet.Node) bool {
 		metrics, _ := fleet.Get(ctx, http.DefaultClient, "http://"+n.Addrs.Ops+"/metrics")
