@@ -3,11 +3,15 @@
 package e2e_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
@@ -36,6 +40,8 @@ func TestLeaderIsKilled(t *testing.T) {
 	var all []time.Duration
 
 	for range rounds {
+		f.awaitKeepers(ctx)
+
 		leader := f.awaitLeader(ctx)
 
 		var took time.Duration
@@ -77,4 +83,34 @@ func TestLeaderIsKilled(t *testing.T) {
 	f.awaitSettled(ctx)
 	l.close()
 	wantKept(t, l.check(ctx, ""))
+}
+
+// awaitKeepers waits until the keepers are the only voters, so that no host can be elected.
+// A host votes in place of a killed keeper until that has restarted and caught up.
+func (f *fixture) awaitKeepers(ctx context.Context) {
+	f.t.Helper()
+
+	f.until(ctx, "the keepers are the only voters", func() error {
+		leader := f.leader(ctx)
+		if leader == nil {
+			return errors.New("there is no leader")
+		}
+
+		raft, err := leader.admin.Raft(ctx)
+		if err != nil {
+			return err
+		}
+
+		keepers := count(f.nodes, func(c *child) bool { return c.spec.Keeper })
+		voting := count(raft.Servers, func(s admin.RaftServer) bool {
+			return (s.Role == admin.RaftVoter || s.Role == admin.RaftLeader) && s.Answers && !s.Hosting && !s.Unknown
+		})
+
+		// A demoted host is briefly outside the configuration.
+		if voting != keepers || raft.Voters != keepers || len(raft.Servers) != len(f.nodes) {
+			return fmt.Errorf("the servers are %+v", raft.Servers)
+		}
+
+		return nil
+	})
 }
