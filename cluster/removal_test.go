@@ -184,7 +184,7 @@ func TestForceLeaveDuringAHandoff(t *testing.T) {
 			}
 
 			bed.network.Reject(source.host, target.host) // or the target would relay renewals
-			time.Sleep(time.Second)
+			time.Sleep(time.Second)                      // staggers the expiry of the two leases
 		}
 
 		// This period includes the second in which only the target has a lease.

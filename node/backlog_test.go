@@ -37,7 +37,7 @@ func restartWithBacklog(t *testing.T, durability node.Durability, mib uint64) {
 	var received, takes atomic.Int64
 
 	mailer := node.NewKind(schema.MustDefine[counter]("mailer", 1), node.On("paid", func(_ *node.Turn, s *counter, _ paid) (struct{}, error) {
-		time.Sleep(time.Duration(takes.Load()))
+		time.Sleep(time.Duration(takes.Load())) // a slow receiver
 
 		s.N++
 		received.Store(s.N)
@@ -86,7 +86,7 @@ func TestGovernorDrainsMutualOutboxes(t *testing.T) {
 
 	kind := node.NewKind(schema.MustDefine[wallet]("peer", 1),
 		node.On("spend", func(t *node.Turn, _ *wallet, m spend) (_ struct{}, err error) {
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // memory fills during this turn
 
 			for range messages {
 				err = errors.Join(err, t.Send(m.To[0], paid{}))
@@ -104,9 +104,9 @@ func TestGovernorDrainsMutualOutboxes(t *testing.T) {
 				go node.Call[struct{}](g.ctx, g.n.Node, from, spend{To: []string{to}})
 			}
 
-			time.Sleep(500 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond) // the turns have started, but sent nothing
 			g.use(mib)
-			time.Sleep(30 * time.Second)
+			time.Sleep(30 * time.Second) // allows for delayed deliveries
 
 			if got := received.Load(); got != 3*messages {
 				g.tb.Errorf("at %d%%, %d messages were delivered, want %d", mib, got, 3*messages)
@@ -128,7 +128,7 @@ func TestStopDuringSlowArrivalsLosesNothing(t *testing.T) {
 		slow := schema.Validate(func(l guestList) error {
 			// A checkpoint decodes under the shard's lock, where simulated time cannot pass.
 			if !bytes.Contains(debug.Stack(), []byte("Checkpointer")) {
-				time.Sleep(time.Duration(takes.Load()))
+				time.Sleep(time.Duration(takes.Load())) // slow decoding
 
 				return nil
 			}
@@ -210,7 +210,7 @@ func TestRestoredBacklogLeavesSendersPacked(t *testing.T) {
 				return struct{}{}, err
 			}))
 		mailer := node.NewKind(schema.MustDefine[counter]("mailer", 1), node.On("paid", func(*node.Turn, *counter, paid) (int64, error) {
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // a slow receiver
 
 			return received.Add(1), nil
 		}))
@@ -219,13 +219,13 @@ func TestRestoredBacklogLeavesSendersPacked(t *testing.T) {
 
 		g.n = g.Start(cfg)
 		g.invite("a", invite{Cards: cards}, nil)
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // only the first cards are delivered
 		g.MustStop(g.n)
 		g.mib.Store(96)
 		g.n = g.Start(cfg)
 
 		before := received.Load()
-		time.Sleep(2 * cards * time.Second)
+		time.Sleep(2 * cards * time.Second) // twice the time that all cards need
 		runtime.GC()
 
 		if decoded.Load().Value() != nil {

@@ -255,7 +255,7 @@ func TestFirstNodeRestartsAlone(t *testing.T) {
 				l.start(node.Config{Join: l.seeds(1)}, 2)
 				l.awaitOneCluster()
 				wantAdd(t, l.byID[1], counterOf(0), 7, 7)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // a lease renewal reports the new process
 				l.stop(1)
 
 				l.Network().Cut(l.Host("host1"), l.Host("host2"))
@@ -269,7 +269,7 @@ func TestFirstNodeRestartsAlone(t *testing.T) {
 
 				l.Heal()
 				l.await(1, admin.Unavailable, "formed empty", "--join "+l.Addr("host2"))
-				time.Sleep(2 * gossip.ForeignRetention)
+				time.Sleep(2 * gossip.ForeignRetention) // the refusal must outlast one sighting
 
 				for _, i := range []int{1, 3} {
 					l.awaitPage(l.byID[i], "/readyz", http.StatusServiceUnavailable, "a second cluster")
@@ -287,8 +287,8 @@ func TestFirstNodeRestartsAlone(t *testing.T) {
 				l.WaitReady(l.byID[2])
 				wantAdd(t, l.byID[2], counterOf(0), 1, 8)
 
-				l.stop(2) // the operator keeps the new cluster
-				time.Sleep(gossip.ForeignRetention)
+				l.stop(2)                           // the operator keeps the new cluster
+				time.Sleep(gossip.ForeignRetention) // gossip forgets the stopped cluster
 				l.awaitOneCluster()
 				wantAdd(t, l.byID[3], counterOf(0), 1, int64(min(early, 1))+1)
 			})

@@ -39,7 +39,7 @@ func guestKind(parts ...schema.Part) node.Kind {
 
 	return node.NewKind(schema.MustDefine[guestList]("guests", 1, parts...), node.Query("count", count),
 		node.On("invite", func(t *node.Turn, s *guestList, m invite) (_ struct{}, err error) {
-			time.Sleep(m.Takes)
+			time.Sleep(m.Takes) // a slow handler
 
 			s.Names = append(slices.Grow(s.Names, spare), "guest", "partner")
 			if m.Again > 0 {
@@ -74,7 +74,7 @@ func runGoverned(t *testing.T, kind node.Kind, test func(g governed)) {
 
 func (g governed) use(mib uint64) {
 	g.mib.Store(mib)
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // the governor reads the new usage
 }
 
 func (g governed) invite(key string, m invite, want error) {
@@ -104,7 +104,7 @@ func TestGovernorPacksOnlyUnderPressure(t *testing.T) {
 		runGoverned(t, kind, func(g governed) {
 			g.use(49)
 			g.invite("a", invite{}, nil)
-			time.Sleep(10 * time.Second)
+			time.Sleep(10 * time.Second) // the process becomes idle
 			g.want("a", guestCount{1, false})
 
 			g.use(50)

@@ -215,7 +215,7 @@ func TestStallIsFatalOnlyWithoutState(t *testing.T) {
 
 		_, _, err := p.Propose(t.Context(), []byte("x"))
 		wantErr(t, "Propose with a disk that stalls", err, segue.ErrOutcomeUnknown)
-		time.Sleep(10 * consensus.LongStallLimit)
+		time.Sleep(10 * consensus.LongStallLimit) // a node without state would have stopped by now
 
 		if len(p.ended) > 0 {
 			t.Error("a node that holds state has stopped")

@@ -137,7 +137,7 @@ func TestTransferIsNoLossOfTheLeader(t *testing.T) {
 				t.Error(err)
 			}
 
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // one transfer ends before the next begins
 		}
 
 		close(done)
