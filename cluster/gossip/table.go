@@ -151,7 +151,7 @@ func (t *table) seen(p peer, now time.Time) {
 	joined := !r.Status.Live()
 	t.settle(r, now, updated)
 
-	if joined && len(t.namesakes(r)) > 0 {
+	if joined && t.hasNamesake(r) {
 		t.emit(EventDuplicate, r, now, "another live member has this name")
 	}
 

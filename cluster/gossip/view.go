@@ -12,17 +12,15 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// namesakes returns the live members with the name of r at other addresses. One at the same address is a former run.
-func (t *table) namesakes(r *record) []*record {
-	var others []*record
-
+// hasNamesake reports whether a live member at another address has the name of r. One at the same address is a former run.
+func (t *table) hasNamesake(r *record) bool {
 	for _, o := range t.records {
 		if o.GossipAddr != r.GossipAddr && o.Name == r.Name && o.Status.Live() {
-			others = append(others, o)
+			return true
 		}
 	}
 
-	return others
+	return false
 }
 
 // snapshot returns all members, by name and then by start token.
