@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/presence"
 )
 
-// connect closes the cycles between the components. No other function changes a component after its construction.
+// connect closes the cycles between the components. [Node.Serve] later adds what depends on the service's server.
 func (n *Node) connect() {
 	n.host.Hooks = n.hostHooks()
 	n.host.Observe(n.stats.Observer())
