@@ -213,7 +213,7 @@ func TestGovernorAcceptsShardsAsLastResort(t *testing.T) {
 	t.Parallel()
 	runGoverned(t, counterKind(), func(g governed) {
 		cfg := releaseWith("1.0.1", counterKind())
-		fillsAfter(2, &cfg)
+		fillsAfter(2, 80, &cfg)
 
 		next := g.Start(cfg)
 		g.incrementAll(g.n, 1)

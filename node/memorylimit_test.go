@@ -25,14 +25,14 @@ func limitedTo100MiB(cfg *node.Config) *atomic.Uint64 {
 	return mib
 }
 
-// fillsAfter makes a node run low on memory once it has received the given number of records or blocks.
-func fillsAfter(records int32, cfg *node.Config) *atomic.Uint64 {
+// fillsAfter makes a node use a percentage of its memory once it has received the given number of records or blocks.
+func fillsAfter(records int32, percent uint64, cfg *node.Config) *atomic.Uint64 {
 	var received atomic.Int32
 
 	mib := limitedTo100MiB(cfg)
 	cfg.Trace.Came = func(_ segue.ShardID, kind handoff.FrameKind) {
 		if (kind == handoff.FrameFlip || kind == handoff.FrameBlock) && received.Add(1) == records {
-			mib.Store(80)
+			mib.Store(percent)
 		}
 	}
 
@@ -88,7 +88,7 @@ func TestStopAvoidsTargetThatFillsUp(t *testing.T) {
 		c := newNodes(t)
 
 		old, cfg := releaseWith("1.0.0", counterKind()), releaseWith("1.0.1", counterKind())
-		fillsAfter(5, &cfg)
+		fillsAfter(5, 80, &cfg)
 
 		owner := c.Start(old)
 		peer := c.Start(old)
@@ -114,8 +114,9 @@ func TestMirrorsWaitForMemory(t *testing.T) {
 		owner := c.Start(cfg)
 		c.incrementAll(owner, 1)
 
-		mib := fillsAfter(3, &cfg)
+		mib := fillsAfter(3, 91, &cfg) // a missing mirror is accepted up to 90%
 		c.Start(cfg)
+		c.Advance(10 * time.Second) // any node lacks its mirrors just after its start
 		c.awaitHealth(admin.Degraded, "low on memory", "no mirror")
 		c.incrementAll(owner, 2)
 
@@ -133,7 +134,7 @@ func TestRolloutAvoidsTargetThatFillsUp(t *testing.T) {
 
 		cfg := releaseWith("1.0.1", counterKind())
 		owner, large := c.Start(releaseWith("1.0.0", counterKind())), c.Start(cfg)
-		fillsAfter(1, &cfg)
+		fillsAfter(1, 80, &cfg)
 		c.Start(cfg)
 		c.incrementAll(owner, 1)
 
