@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/node/internal/forecast"
 )
 
@@ -17,7 +18,7 @@ func (n *Node) serveProtection(context.Context, *struct{}) (*forecast.Protection
 		StoreBehind: n.storage.writer != nil && n.storage.writer.LacksWrites(),
 		AsyncBound:  policy.Bound,
 		AutoRollout: n.cfg.AutoRollout,
-		Unversioned: n.cfg.Release == unversioned,
+		Unversioned: releasename.Version(n.cfg.Release) == unversioned,
 		Bakes:       n.cfg.Rollout.Bake != NoBake,
 		NeedMirror:  n.plane.Mirrored(),
 	}

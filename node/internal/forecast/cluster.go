@@ -17,9 +17,9 @@ type Protection struct {
 	StoreBehind bool            `msgpack:"l"` // the store has lost writes, which the node is repeating
 	AsyncBound  time.Duration   `msgpack:"t"`
 	AutoRollout bool            `msgpack:"a"`
-	Unversioned bool            `msgpack:"u"` // the next build will have the same release name
+	Unversioned bool            `msgpack:"u"` // the next build will have the same version
 	Bakes       bool            `msgpack:"b"`
-	NeedMirror  []segue.ShardID `msgpack:"m"` // owned shards with a process of a mirrored kind
+	NeedMirror  []segue.ShardID `msgpack:"m"` // owned shards that should have a mirror
 }
 
 // Kind is the protection of one kind.

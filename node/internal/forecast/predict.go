@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 // Predict returns the worst result of each scenario, for each kind that a node has reported. It assumes that a kind
@@ -146,13 +147,17 @@ func (p *placed) powerFailure() result {
 
 // badRelease ignores the kind's mirrors, which move to the new release and crash with it.
 func (p *placed) badRelease() result {
+	const setVersion = "set Release, or build in a Git clone"
+
 	switch settings := p.Owner.Protection; {
 	case !settings.AutoRollout:
 		return either(lost("without a rollout, the old nodes keep no copy", "--auto-rollout"), p.powerFailure())
-	case settings.Unversioned:
-		return either(lost("builds without a version get no rollout", "--config-revision BUILD"), p.powerFailure())
+	case settings.Unversioned && releasename.Version(p.Owner.Release) == p.Owner.Release:
+		return either(lost("builds without a version get no rollout", setVersion), p.powerFailure())
 	case !settings.Bakes:
 		return either(lost("without a bake, the old nodes keep no copy", "--rollout-bake 1m"), p.powerFailure())
+	case settings.Unversioned:
+		return either(unknown("builds without a version get a rollout only if --config-revision changes", setVersion), p.powerFailure())
 	}
 
 	return safe()
