@@ -85,6 +85,8 @@ func (n *Node) assembleHost() {
 		Parked:   n.parked,
 		Clock:    n.cfg.Clock,
 		Log:      n.log,
+
+		MirrorEmpty: n.cfg.mirrorsEmptyShards(),
 	})
 
 	if n.cfg.rehearsalOnly != "" {

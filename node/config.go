@@ -109,6 +109,7 @@ type Config struct {
 	// is written even without this setting.
 	Checkpoint bool
 	// Mirrors applies to kinds that lack the option [Mirrors] and are not in a shared store: 0 or 1. Default: 0.
+	// If it is 1 and all kinds are then mirrored, empty shards have mirrors too, which protects their first write.
 	Mirrors int
 	// Durability applies to kinds without the option [Durable]. Default: off.
 	Durability Durability

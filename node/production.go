@@ -76,3 +76,9 @@ func (c Config) mirroredKinds() []Kind {
 
 	return kinds
 }
+
+// mirrorsEmptyShards reports whether shards get their mirrors before their first write. A mirror covers a whole shard,
+// so with an unmirrored kind that would slow down writes that need none. It is called after [Config.mirroredKinds].
+func (c Config) mirrorsEmptyShards() bool {
+	return c.Mirrors > 0 && !slices.ContainsFunc(c.Kinds, func(k Kind) bool { return k.def.Mirrors == 0 })
+}

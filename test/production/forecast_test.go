@@ -58,6 +58,41 @@ func TestForecastComesTrue(t *testing.T) {
 	}
 }
 
+func TestFirstWriteSurvivesACrash(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := openEmpty(t, setup{machines: "abc", flags: "--production"})
+		s.Await("a crash would lose nothing", func() bool { return s.predict(admin.NodeCrash) == admin.LosesNothing })
+		s.crash(s.Node(0))
+
+		if got := s.observe("cart"); got != admin.LosesNothing {
+			t.Errorf("the crash lost %s", got)
+		}
+	})
+}
+
+// The next build gets a rollout only if it has another revision, which no node can know.
+func TestRevisionDoesNotReplaceAVersion(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, setup{machines: "abc", flags: "--production --config-revision blue", release: "0.0.0-devel"})
+
+		if got := s.predict(admin.BadRelease); got != admin.LosesUnknown {
+			t.Errorf("prediction = %s, want %s", got, admin.LosesUnknown)
+		}
+	})
+}
+
+// predict returns the prediction for the first kind.
+func (s *site) predict(scenario admin.Scenario) admin.Exposure {
+	f, err := s.Node(0).Admin().Forecast(s.t.Context())
+	must(s.t, err)
+
+	return f.Predictions[slices.IndexFunc(f.Predictions, func(p admin.Prediction) bool { return p.Scenario == scenario })].Loses
+}
+
 // kill kills nodes just after a write, which an async store has not taken yet.
 func (s *site) kill(nodes ...*testcluster.Node) {
 	s.Advance(time.Second)

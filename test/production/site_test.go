@@ -77,6 +77,17 @@ func newKind(name string, options ...node.KindOption) node.Kind {
 func open(t *testing.T, u setup) *site {
 	t.Helper()
 
+	s := openEmpty(t, u)
+	s.Advance(3 * time.Second)
+	s.write()
+	s.Advance(5 * time.Second)
+
+	return s
+}
+
+func openEmpty(t *testing.T, u setup) *site {
+	t.Helper()
+
 	s := &site{
 		Cluster: testcluster.New(t, testcluster.Config{PollInterval: 100 * time.Millisecond}), setup: u, t: t,
 		database: memstore.New(memstore.Config{Shared: true}), configs: map[*testcluster.Node]node.Config{},
@@ -86,9 +97,6 @@ func open(t *testing.T, u setup) *site {
 	}
 
 	s.WaitReady(s.deploy("1.0.0", len(u.machines))...)
-	s.Advance(3 * time.Second)
-	s.write()
-	s.Advance(5 * time.Second)
 
 	return s
 }

@@ -33,7 +33,7 @@ func (w *world) withJamKind(kinds []node.Kind) []node.Kind {
 		return kinds
 	}
 
-	return append(kinds, node.NewKind(schema.MustDefine[jammed]("jam", 1),
+	return append(kinds, node.NewKind(schema.MustDefine[jammed]("jam", 1), node.Mirrors(0),
 		node.On("write", func(_ *node.Turn, j *jammed, m writeJam) (struct{}, error) {
 			j.Writes++
 

@@ -174,6 +174,10 @@ func (w *world) config(m *machine, r *run) node.Config {
 		cfg.Join = append(cfg.Join, w.cluster.Addr(peer.name))
 	}
 
+	if w.Mirrors && w.MirrorAll {
+		cfg.Mirrors = 1
+	}
+
 	if m.expect == 1 {
 		cfg.Join = []string{}
 	}

@@ -27,6 +27,7 @@ type features struct {
 	Files      bool            // the embedded store is diskstore, otherwise a simulated disk
 	Checkpoint bool
 	Mirrors    bool
+	MirrorAll  bool // with Mirrors, Config.Mirrors is set too, so that empty shards have mirrors
 	Passivate  bool
 	Sections   bool // section.Map
 	Patches    bool // plain accounts are large enough to be sent and stored as differences
@@ -122,6 +123,7 @@ func drawPlan(seed uint64) plan {
 	}
 
 	p.Patches = chance(rand.New(rand.NewPCG(seed, math.MaxUint64)), 60) // a source of its own keeps the steps of known seeds
+	p.MirrorAll = drawMirrorAll(seed)
 
 	// Leaving out half of everything lets the rest repeat and interact more often.
 	someActions, someFaults := subset(r, slices.Concat(operations(), mistakes())), subset(r, faults())
@@ -140,6 +142,8 @@ func drawPlan(seed uint64) plan {
 
 	return withReusedID(p)
 }
+
+func drawMirrorAll(seed uint64) bool { return chance(rand.New(rand.NewPCG(seed, 1<<53)), 50) }
 
 func subset[T any](r *rand.Rand, all []T) []T { return shuffled(r, all)[:(len(all)+1)/2] }
 

@@ -101,6 +101,7 @@ func drawRoute(cycle []route, seed uint64) route {
 	rt.release = release{version: 2, faulty: true, storage: pick(r, rt.way.stores...)}
 	rt.features = features{
 		Shards: 1, Level: node.DurabilitySync, Checkpoint: true, Mirrors: chance(r, rt.way.mirrors), Evolution: drawEvolution(seed),
+		MirrorAll: drawMirrorAll(seed),
 		Passivate: rt.condition == passive || rt.way.name == probe.PassiveFetch, Latency: pick(r, time.Millisecond, 10*time.Millisecond),
 	}
 

@@ -23,6 +23,8 @@ type Config struct {
 	Parked   *parking.Registry
 	Clock    clock.Clock
 	Log      *slog.Logger
+
+	MirrorEmpty bool // shards need a mirror before their first process
 }
 
 // Standalone returns the configuration of a host that belongs to no node.

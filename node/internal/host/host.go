@@ -43,6 +43,7 @@ type Host struct {
 	self      handoff.Peer
 
 	wantsMirrors bool // a kind asks for a mirror
+	mirrorEmpty  bool // see [Config]
 
 	// By shard, each guarded by the lock of the shard in the driver.
 	procs    []byaddress.Map[*process]
@@ -123,7 +124,8 @@ func New(cfg Config) *Host {
 		kinds: cfg.Kinds.Kinds, names: cfg.Kinds.Names, registry: cfg.Registry, images: cfg.Images,
 		pending: cfg.Pending, offers: cfg.Offers, parked: cfg.Parked, now: cfg.Clock, log: cfg.Log,
 		limits: map[string]*handoff.Limits{}, slots: map[string]*activationSlots{}, overdue: make(chan struct{}),
-		builtins: slices.Clone(builtins), Hooks: Hooks{Arrived: func(*image.Content) {}}, wantsMirrors: cfg.Kinds.WantsMirrors(),
+		builtins: slices.Clone(builtins), Hooks: Hooks{Arrived: func(*image.Content) {}},
+		wantsMirrors: cfg.Kinds.WantsMirrors(), mirrorEmpty: cfg.MirrorEmpty,
 	}
 	h.work = newWorkers(h.do, h.resumeTask)
 	h.timers = newTimers(h.now, func(shard segue.ShardID, addr segue.Address, id string) { h.driver.Fire(shard, addr, id) })

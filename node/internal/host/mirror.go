@@ -22,7 +22,7 @@ func (h *Host) MirroredShards() []segue.ShardID {
 	for i := range h.procs {
 		shard := segue.ShardID(i)
 		h.driver.Inspect(shard, func(r *handoff.Replica) {
-			if r.View().Owner == h.self && (h.mirrored[i] > 0 || h.mirrorsPassive(r)) {
+			if r.View().Owner == h.self && (h.mirrorEmpty || h.mirrored[i] > 0 || h.mirrorsPassive(r)) {
 				list = append(list, shard)
 			}
 		})
