@@ -77,7 +77,7 @@ func check(dir, name string, upgrade bool, settings []string) ([]runtime.Object,
 		return nil, err
 	}
 
-	files, err := engine.Render(chart, merged)
+	files, err := engine.RenderWithClientProvider(chart, merged, cluster{})
 	if err != nil {
 		return nil, err
 	}

@@ -18,10 +18,6 @@ import (
 	apps "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/dynamic/fake"
-	"k8s.io/client-go/kubernetes/scheme"
 )
 
 func must[T any](value T, err error) T {
@@ -60,16 +56,10 @@ type installation struct {
 	objects []runtime.Object
 }
 
-func (in installation) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
-	resource, _ := meta.UnsafeGuessKindToResource(schema.FromAPIVersionAndKind(apiVersion, kind))
-
-	return fake.NewSimpleDynamicClient(scheme.Scheme, in.objects...).Resource(resource), true, nil
-}
-
 func (in installation) apply(c *chart.Chart, set string) installation {
 	values := must(strvals.Parse(set))
 	release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: in.objects == nil, IsUpgrade: in.objects != nil}
-	objects := must(decodeAll(must(engine.RenderWithClientProvider(c, must(util.ToRenderValues(c, values, release, nil)), in))))
+	objects := must(decodeAll(must(engine.RenderWithClientProvider(c, must(util.ToRenderValues(c, values, release, nil)), cluster(in.objects)))))
 
 	for _, o := range objects {
 		must(meta.Accessor(o)).SetNamespace(namespace)
@@ -130,6 +120,19 @@ func TestUpgradeKeepsProduction(t *testing.T) {
 					}
 				}
 			}
+		}
+	}
+}
+
+// "helm template" has no cluster, and renders an upgrade as an install.
+func TestTemplateNeedsExplicitProduction(t *testing.T) {
+	for set, want := range map[string]string{"": "", "postgres.enabled=true": "", "production=true,expect=0": "true"} {
+		c := must(loader.Load(chartDir))
+		release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: true}
+		files := must(engine.Render(c, must(util.ToRenderValues(c, must(strvals.Parse(set)), release, nil))))
+
+		if got := env(pods(must(decodeAll(files)))["shop"], "SEGUE_PRODUCTION"); got != want {
+			t.Errorf("with %q, SEGUE_PRODUCTION is %q, want %q", set, got, want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ args: []
 
 # Runs the service with --production, which mirrors its state and so doubles its memory. "auto" turns it
 # on when "helm install" forms a cluster whose gateway is off or has a token, and an upgrade keeps what
-# is installed. Tools that use "helm template" cannot see that, so set true or false there.
+# is installed. Tools that use "helm template" cannot see that, so there it stays off until you set true.
 production: auto
 
 replicas: 3

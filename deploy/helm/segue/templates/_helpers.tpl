@@ -35,7 +35,8 @@ the values that an earlier chart lacks, with the behavior that it had. Every tem
 {{- else if not .Release.IsInstall -}}
 {{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/production" "" -}}
 {{- else if and (ne (toString .Values.expect) "0") (or .Values.gateway.token (not .Values.gateway.enabled)) -}}
-true
+{{- /* Only a cluster returns a list. Without one, as in "helm template", an upgrade looks like an install. */ -}}
+{{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
 {{- end -}}
 

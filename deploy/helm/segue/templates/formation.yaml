@@ -16,6 +16,8 @@ metadata:
   labels: {app.kubernetes.io/name: {{ quote $name }}}
   {{- if include "segue.production" . }}
   annotations: {segue/production: "true"}
+  {{- else }}
+  # The service runs without --production, so its state has no mirrors by default; set production=true.
   {{- end }}
 data:
   {{ quote $founder }}: {{ eq $expect "0" | ternary "" $expect | quote }}
