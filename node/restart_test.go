@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/checkpoint"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/node"
@@ -286,6 +287,32 @@ func TestAnOldCheckpointIsNotUsed(t *testing.T) {
 
 		_, err = node.Call[sum](c.ctx, n.Node, "counter/x", add{By: 1})
 		says(t, err, "may have been lost")
+	})
+}
+
+// A shard that the latest checkpoint lacks is restored from an earlier one, if that is still current.
+func TestAnEarlierCheckpointIsRestored(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
+
+		cfg := node.Config{Name: "one", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
+		path := filepath.Join(cfg.DataDir, "checkpoint")
+
+		n := c.Start(cfg)
+		wantAdd(t, n, "counter/x", 1, 1)
+		c.stopAll()
+
+		if err := os.Rename(path, path+".1"); err != nil {
+			t.Fatal(err)
+		}
+
+		oneEmptyShard := func(yield func(checkpoint.Shard, error) bool) { yield(checkpoint.Shard{}, nil) }
+		if err := checkpoint.Write(path, checkpoint.Owner{Node: node.ClusterNodeID(n.Node), Inc: 1000}, oneEmptyShard); err != nil {
+			t.Fatal(err)
+		}
+
+		wantAdd(t, c.Start(cfg), "counter/x", 2, 3)
 	})
 }
 

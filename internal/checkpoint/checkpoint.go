@@ -39,6 +39,7 @@ type Shard struct {
 type Process struct {
 	Pieces [][]byte      `msgpack:"-"`
 	Idle   time.Duration `msgpack:"-"` // how long it had been unused, 0 if unknown
+	Unread int           `msgpack:"-"` // its position in the file, from 1, until [Dir.LoadEarlier] reads the record
 
 	Address string `msgpack:"a"`
 	Ver     uint64 `msgpack:"v"`

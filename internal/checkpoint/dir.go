@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,6 +57,8 @@ func (f *file) holder(id segue.ShardID) segue.Incarnation { return cmp.Or(f.heir
 // Open reads the checkpoints of a node. An empty path stands for no data directory. A
 // damaged file is set aside and its intact shards are used. A file that cannot be opened,
 // or that has a later format, is an error: starting without it would discard its state.
+//
+// Each file may be as large as the node's memory, so only the records of the latest are kept. See [Dir.LoadEarlier].
 func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 	d := &Dir{path: path, node: node, log: log}
 	if path == "" {
@@ -67,12 +70,14 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 		return nil, fmt.Errorf("checkpoint: %w", err)
 	}
 
+	slices.SortStableFunc(entries, func(a, b os.DirEntry) int { return cmp.Compare(recency(b.Name()), recency(a.Name())) })
+
 	for _, e := range entries {
 		if inc := numbered(e.Name(), attemptPrefix); inc != 0 {
 			d.attempts = append(d.attempts, inc)
 		}
 
-		if e.Name() != fileName && numbered(e.Name(), fileName+".") == 0 && !isUsed(e.Name()) {
+		if recency(e.Name()) == 0 && !isUsed(e.Name()) {
 			continue
 		}
 
@@ -86,6 +91,15 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 	return d, nil
 }
 
+// recency orders the names of the checkpoints that are not used yet. It is 0 for any other name.
+func recency(name string) segue.Incarnation {
+	if name == fileName {
+		return math.MaxUint64
+	}
+
+	return numbered(name, fileName+".")
+}
+
 // numbered returns the incarnation that follows a prefix in a file's name, or 0.
 func numbered(name, prefix string) segue.Incarnation {
 	suffix, found := strings.CutPrefix(name, prefix)
@@ -97,7 +111,7 @@ func numbered(name, prefix string) segue.Incarnation {
 }
 
 func (d *Dir) load(path string) error {
-	inc, shards, err := Read(path, d.node)
+	inc, shards, err := d.read(path)
 	if errors.Is(err, ErrDamaged) {
 		aside, move := d.unusedName("damaged"), os.Rename
 		if len(shards) > 0 {

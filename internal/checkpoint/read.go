@@ -20,9 +20,14 @@ import (
 // error matches [ErrDamaged] if the file is incomplete, corrupt or from another node. The intact shards of a damaged
 // file are still returned, but none of another node's. The error matches [segue.ErrUnsupported] for a later format.
 func Read(path string, node segue.NodeID) (segue.Incarnation, []Shard, error) {
+	return collect(path, node, func(s Shard) Shard { return s })
+}
+
+// collect is like [Read], but returns the result of keep for each shard.
+func collect(path string, node segue.NodeID, keep func(Shard) Shard) (segue.Incarnation, []Shard, error) {
 	var shards []Shard
 
-	inc, err := Each(path, node, func(s Shard) { shards = append(shards, s) })
+	inc, err := Each(path, node, func(s Shard) { shards = append(shards, keep(s)) })
 	if err != nil && (len(shards) == 0 || errors.Is(err, store.ErrUnavailable)) {
 		return 0, nil, err
 	}

@@ -119,8 +119,11 @@ func (dp *Plane) Run(ctx context.Context) error {
 	ctx, dp.stopDriver = context.WithCancel(ctx)
 	defer dp.stopDriver()
 
-	dp.begin(d)
 	defer close(dp.ended)
+
+	if err := dp.begin(d); err != nil {
+		return err
+	}
 
 	if err := d.Run(ctx); err != nil {
 		return fmt.Errorf("handoff: %w", err)
@@ -130,7 +133,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 }
 
 // begin passes the current shard states to the driver, and publishes it so that Applied passes it later changes.
-func (dp *Plane) begin(d *handoff.Driver) {
+func (dp *Plane) begin(d *handoff.Driver) error {
 	dp.Host.Attach(d, dp.Cluster.Shards())
 
 	dp.Cluster.Table(dp.followGeneration)
@@ -146,6 +149,10 @@ func (dp *Plane) begin(d *handoff.Driver) {
 		dp.Fatal(err)
 	}
 
+	if err := dp.Restorer.Dir.LoadEarlier(); err != nil {
+		return err // without a published driver, the node neither offers its shards nor writes a checkpoint
+	}
+
 	for i := range states {
 		dp.Restorer.Follow(d, &states[i], index)
 	}
@@ -155,6 +162,8 @@ func (dp *Plane) begin(d *handoff.Driver) {
 	dp.Lifecycle.Publish(d)
 
 	dp.connectPeers()
+
+	return nil
 }
 
 // Applied passes an applied log entry to the driver. It is called from one goroutine.
