@@ -79,7 +79,8 @@ programs: ## run the tests that compile programs, or run the demo or a benchmark
 # The standard library's arithmetic for TLS handshakes is not instrumented, because simulations spend much time in it.
 RACE := -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -gcflags=crypto/internal/fips140/mlkem=-race=false
 # By default, each of the test programs would sleep for a second at its exit.
-race: export GORACE ?= atexit_sleep_ms=0
+# Clearing the shadow of a buffer in place is cheaper than mapping it again.
+race: export GORACE ?= atexit_sleep_ms=0 clear_shadow_mmap_threshold=4194304
 race: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
 	$(GO) test $(RACE) -tags programs -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
