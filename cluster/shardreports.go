@@ -77,12 +77,16 @@ func (r *reports) record(t *ownership.Table, b *renewBody, grant func() error) e
 	r.latest[b.Node] = memberReport{inc: b.Inc, resumed: resumed, index: t.Index, offer: succession.Offer{Inc: b.KeptInc, Shards: b.Kept}}
 
 	for _, c := range b.Counts {
-		if s := t.At(c.Shard); s == nil || s.Owner != b.Node {
+		s := t.At(c.Shard)
+		if s == nil || s.Owner != b.Node {
 			continue // the sender does not know yet that the shard has another owner
 		}
 
 		r.counts[c.Shard] = count{c.Processes, countedAfter, b.Inc}
-		r.mirrors[c.Shard] = false
+
+		if s.OwnerInc == b.Inc { // a restarted node also counts the shards in its checkpoint, without knowing their kinds
+			r.mirrors[c.Shard] = false
+		}
 	}
 
 	for _, shard := range b.Mirrored {

@@ -72,6 +72,30 @@ func TestFirstWriteSurvivesACrash(t *testing.T) {
 	})
 }
 
+func TestRestartedClusterIsHealthyOnlyWithMirrors(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, setup{machines: "abc", flags: "--production"})
+		nodes := s.Nodes()
+		s.MustStop(nodes...)
+		s.restart(nodes...)
+
+		s.Await("all shards have mirrors", func() bool {
+			status, err := s.Node(0).Admin().Status(t.Context())
+			if err != nil || status.Health != admin.Healthy {
+				return false
+			}
+
+			if status.Shards.Mirrored != status.Shards.Total {
+				t.Errorf("the cluster is healthy with %d of %d mirrors", status.Shards.Mirrored, status.Shards.Total)
+			}
+
+			return true
+		})
+	})
+}
+
 // The next build gets a rollout only if it has another revision, which no node can know.
 func TestRevisionDoesNotReplaceAVersion(t *testing.T) {
 	t.Parallel()
