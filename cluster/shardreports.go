@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/segue-cluster/segue"
@@ -84,7 +85,8 @@ func (r *reports) record(t *ownership.Table, b *renewBody, grant func() error) e
 
 		r.counts[c.Shard] = count{c.Processes, countedAfter, b.Inc}
 
-		if s.OwnerInc == b.Inc { // a restarted node also counts the shards in its checkpoint, without knowing their kinds
+		// A restarted node also counts the shards that it has not restored yet, without knowing their kinds.
+		if s.OwnerInc == b.Inc && !slices.Contains(b.Kept, c.Shard) {
 			r.mirrors[c.Shard] = false
 		}
 	}
