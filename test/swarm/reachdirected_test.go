@@ -3,6 +3,7 @@ package swarm_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/probe"
 )
@@ -59,4 +60,22 @@ func TestOldMajorVersionDoesNotReportANewProcessAsAbsent(t *testing.T) {
 		prepare: func(x *trip) { x.write("round/new") },
 		provoke: func(x *trip) { x.terminate(x.owner()) },
 	}, acrossMajor)
+}
+
+func TestExchangeQuarantinesAPassiveMisfit(t *testing.T) {
+	direct(t, way{name: probe.Commit, stores: []storage{embedded}, mirrors: 100, prepare: func(*trip) {}, provoke: func(x *trip) {
+		owner, mirror := x.owner(), x.addHost(x.rejecting(misfit))
+		x.awaitMirror()
+		x.await("passivation on the mirror", func() error {
+			count := x.metric(mirror.run, "segue_passive_processes")
+
+			return unless(count >= len(bystanders), "%v processes are passive", count)
+		})
+		x.sleep(3 * time.Second) // the misfit was used last
+		x.beginMove(mirror)
+
+		if holder := x.holderOf(misfit); holder != owner {
+			t.Errorf("%s is quarantined on %v, want %v", misfit, holder, owner)
+		}
+	}}, passive)
 }

@@ -147,6 +147,8 @@ func (w *world) passivate(x int, addr segue.Address) (left bool) {
 				delete(w.state[x], addr)
 			}
 
+			c.Unchecked = w.plan.unchecked
+
 			return c.Process == addr
 		})
 		left = n > 0
@@ -180,7 +182,7 @@ func (e *encoder) passivation(x int) {
 		return
 	}
 
-	e.flags(r.source.rostered, r.passive.fetch != 0, read.fetch.Turn != 0)
+	e.flags(r.source.rostered, r.passive.fetch != 0, read.fetch.Turn != 0, r.passive.unchecked)
 	e.num(slices.Index(e.w.pendingFetches(r), read.fetch))
 
 	for i, addr := range worldKinds {
@@ -202,6 +204,9 @@ func passivePlans(faults int, requests [2]int) []plan {
 			p.baked = true
 			p.undo = true
 			p.bake = true
+			plans = append(plans, p)
+
+			p.name, p.unchecked = "checked "+p.name, true
 			plans = append(plans, p)
 		}
 	}

@@ -67,6 +67,7 @@ type plan struct {
 	covers     bool              // the stores keep coverage, and the replicas their unrecorded losses
 
 	passivates bool // idle processes leave memory
+	unchecked  bool // an exchange must check the passive processes of the mirror
 }
 
 type world struct {

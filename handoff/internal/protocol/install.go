@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"strings"
@@ -52,9 +53,12 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 
 	var p *process
 
+	check := false
+
 	switch in.from {
 	case fromFetch:
 		p = r.procs[in.addr]
+		check = r.checking(p)
 		p.endPassive(in.table, r.cfg.Limits(p.addr.Kind))
 	case fromDirectory:
 		p = r.put(in.entry(r.role.mode()))
@@ -77,6 +81,9 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 		p.flip, p.bytes = in.state.Hash, uint32(len(in.state.Bytes))
 		r.activate(p, &in.state, false, out)
 		(*out)[len(*out)-1].Idle = in.idle
+	case check:
+		r.activate(p, cmp.Or(p.stored, &in.state), false, out)
+		p.stored = nil
 	case p.mode == Mirror:
 	case p.stored != nil: // a record received from the node that last ran p, newer than the fetched one
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: *p.stored})

@@ -241,6 +241,10 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 	delete(r.target.roster, f.Process.String())
 
 	switch {
+	case r.needsCheck(p):
+		r.fetch(p)
+
+		return
 	case p.disk&passive != 0:
 	case p.stored == nil && !p.merged: // nothing has changed since it was frozen here
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Idle: f.Idle})

@@ -25,6 +25,7 @@ type passivation struct {
 	failed    bool   // the last such fetch failed
 	messages  bool   // a passive process's stored reply table may hold the ID of a message from another process
 	timed     bool   // a passive process may have a timer
+	unchecked bool   // this mirror has a passive process that its release may reject
 }
 
 // A Fetch asks the store for one process or, if Process is zero, for the whole shard. Its outcome is passed to
@@ -45,6 +46,8 @@ type Candidate struct {
 
 	// Timed is set by the host if it will wake the passive process for a timer.
 	Timed bool
+	// Unchecked is set by the host if it has not decoded Record, and a conversion or an invariant may reject it.
+	Unchecked bool
 }
 
 // Passivate calls release for each idle process that has no unsynced write in b. If release returns true, the host
@@ -81,6 +84,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 
 		r.keepPassive(p)
 		r.passive.timed = r.passive.timed || c.Timed
+		r.passive.unchecked = r.passive.unchecked || (c.Mirror && c.Unchecked)
 		left++
 
 		return true
@@ -185,6 +189,15 @@ func (r *Replica) fetch(p *process) {
 	}
 }
 
+// needsCheck reports whether an exchange must fetch and activate a passive process before it accepts it. Otherwise a
+// process that this release rejects would leave the only release that can run it.
+func (r *Replica) needsCheck(p *process) bool {
+	return r.passive.unchecked && p.disk&passive != 0 && p.exists && !p.nacked
+}
+
+// checking reports whether p is cut over and still waits for that check.
+func (r *Replica) checking(p *process) bool { return p.mode == Exec && r.needsCheck(p) }
+
 // refetch fetches a passive process that has a queued timer or a record received from another node. No caller
 // retries in those cases, so this is also how a failed fetch is repeated.
 func (r *Replica) refetch(p *process) {
@@ -276,6 +289,8 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case p == nil:
 	case found && (list[0].Record.Ver == p.ver || (p.stored != nil && p.table.Log() == nil)):
 		r.reactivate(&list[0], at, out)
+	case r.checking(p):
+		r.nack(p, "the mirror's store lacks its current version", out)
 	case found: // wrong version: a later owner has written it, or this mirror's own writes are still queued
 		p.refuseQueued(segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
 	case p.stored != nil: // missing or damaged in the store, but a record received from another node can replace it
@@ -310,7 +325,9 @@ func (r *Replica) losePassive(p *process, out *Effects) {
 func (r *Replica) FetchFailed(f Fetch, why string, out *Effects) {
 	if r.passive.fetch == f.Turn {
 		r.passive.fetch, r.passive.failed = 0, true
-	} else if p := r.end(f.Process, f.Turn, workFetch); p != nil {
+	} else if p := r.end(f.Process, f.Turn, workFetch); p != nil && r.checking(p) {
+		r.nack(p, frame.Clip("failed to read the mirror's copy: "+why), out)
+	} else if p != nil {
 		p.refuseQueued(segue.ErrStorage, frame.Clip("failed to read "+p.addr.String()+": "+why), out)
 	}
 }

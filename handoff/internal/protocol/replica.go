@@ -189,6 +189,7 @@ func (r *Replica) become(q Role) {
 
 	if q == Idle || q == Owner {
 		r.replacement = replacement{}
+		r.passive.unchecked = false
 	}
 
 	if q == Idle || q == Forwarding || r.role == Forwarding {

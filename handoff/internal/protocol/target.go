@@ -324,7 +324,7 @@ func (r *Replica) claim(out *Effects) {
 	}
 
 	for _, p := range r.procs {
-		if p.nacked || p.damage != intact || p.work == workActivate {
+		if p.nacked || p.damage != intact || p.work == workActivate || r.checking(p) {
 			return
 		}
 	}

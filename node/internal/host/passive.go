@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
 // minTimerDistance is how far off the next timer of a process must be for the process to be passivated.
@@ -47,8 +48,8 @@ func (h *Host) Passivate(idle time.Duration, urgent bool) (left, resident int) {
 		left, resident = left+l, resident+r
 		if l > r {
 			h.driver.Inspect(shard, func(*handoff.Replica) {
-				for kind, keys := range h.procs[shard] {
-					h.procs[shard][kind] = maps.Collect(maps.All(keys)) // a map keeps the memory of deleted entries
+				for name, keys := range h.procs[shard] {
+					h.procs[shard][name] = maps.Collect(maps.All(keys)) // a map keeps the memory of deleted entries
 				}
 			})
 		}
@@ -68,6 +69,8 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	case c.Record.Patched && h.now()-c.Record.At < int64(baseHold):
 		return false
 	case c.Record.Bytes != nil:
+		c.Unchecked = h.mayReject(k, c.Record)
+
 		return p == nil && (c.Written == 0 || h.now()-c.Written >= int64(idle)) && h.Dormant(c.Process, c.Record)
 	case p == nil || (p.used != 0 && time.Duration(h.tick.Load()-p.used)*idleUnit < idle) || !p.quiet():
 		return false
@@ -89,6 +92,13 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	}
 
 	return true
+}
+
+// mayReject reports whether decoding a record runs a conversion, an invariant or a custom decoder.
+func (h *Host) mayReject(k *kind.Kind, s handoff.Sealed) bool {
+	r, err := s.Record(h.now())
+
+	return err != nil || schema.Version(r.Schema) != k.State.Head() || schema.Validates(k.State.Schema)
 }
 
 // quiet reports whether p is live, staged, ended with a shelf or not yet decoded, and needs no action of the node.
