@@ -90,7 +90,9 @@ func (w *world) drain() {
 
 // reboot stops all nodes at once, and starts them again.
 func (w *world) reboot(meanwhile func()) {
+	w.audience.shutOut.Store(true)
 	w.stop(w.machines...)
+	w.audience.shutOut.Store(false)
 	meanwhile()
 	w.start(w.machines...)
 }

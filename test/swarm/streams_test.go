@@ -52,6 +52,7 @@ type audience struct {
 	restored time.Time      // of the last audit after such a restore
 	highest  atomic.Int64   // of all bulletins' numbers
 	left     atomic.Int64   // how often the resident has left since the last audit
+	shutOut  atomic.Bool    // all nodes are stopping, so the resident cannot reconnect
 
 	resident, visitor listener
 }
@@ -97,7 +98,7 @@ func (w *world) channelKinds(r *run, mirrors node.KindOption) []node.Kind {
 				w.violatef("presence", "the channel was told %+v twice", m)
 			}
 
-			if m.Left && m.Member == residentMember && !r.killed.Load() {
+			if m.Left && m.Member == residentMember && !r.killed.Load() && !w.audience.shutOut.Load() {
 				w.audience.left.Add(1)
 			}
 
