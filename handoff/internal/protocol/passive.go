@@ -198,10 +198,10 @@ func (r *Replica) needsCheck(p *process) bool {
 // checking reports whether p is cut over and still waits for that check.
 func (r *Replica) checking(p *process) bool { return p.mode == Exec && r.needsCheck(p) }
 
-// refetch fetches a passive process that has a queued timer or a record received from another node. No caller
+// refetch fetches a passive process that has a queued timer, a pending check or a record from another node. No caller
 // retries in those cases, so this is also how a failed fetch is repeated.
 func (r *Replica) refetch(p *process) {
-	if p.disk&passive != 0 && p.mode != Delegated && p.mode != None && (len(p.queue) > 0 || p.stored != nil) {
+	if p.disk&passive != 0 && p.mode != Delegated && p.mode != None && (len(p.queue) > 0 || p.stored != nil || r.checking(p)) {
 		r.fetch(p)
 	}
 }
@@ -289,11 +289,9 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case p == nil:
 	case found && (list[0].Record.Ver == p.ver || (p.stored != nil && p.table.Log() == nil)):
 		r.reactivate(&list[0], at, out)
-	case r.checking(p):
-		r.nack(p, "the mirror's store lacks its current version", out)
 	case found: // wrong version: a later owner has written it, or this mirror's own writes are still queued
 		p.refuseQueued(segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
-	case p.stored != nil: // missing or damaged in the store, but a record received from another node can replace it
+	case p.stored != nil && !r.checking(p): // missing or damaged in the store, but a record from another node can replace it
 		p.disk &^= passive | remembers
 		r.persistWhole(p, p.stored, 0, at.Now)
 		r.reactivate(&Stored{Process: p.addr}, at, out)
@@ -325,9 +323,7 @@ func (r *Replica) losePassive(p *process, out *Effects) {
 func (r *Replica) FetchFailed(f Fetch, why string, out *Effects) {
 	if r.passive.fetch == f.Turn {
 		r.passive.fetch, r.passive.failed = 0, true
-	} else if p := r.end(f.Process, f.Turn, workFetch); p != nil && r.checking(p) {
-		r.nack(p, frame.Clip("failed to read the mirror's copy: "+why), out)
-	} else if p != nil {
+	} else if p := r.end(f.Process, f.Turn, workFetch); p != nil {
 		p.refuseQueued(segue.ErrStorage, frame.Clip("failed to read "+p.addr.String()+": "+why), out)
 	}
 }
