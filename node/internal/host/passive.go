@@ -69,9 +69,10 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	case c.Record.Patched && h.now()-c.Record.At < int64(baseHold):
 		return false
 	case c.Record.Bytes != nil:
-		c.Unchecked = h.mayReject(k, c.Record)
+		leaves := p == nil && (c.Written == 0 || h.now()-c.Written >= int64(idle)) && h.Dormant(c.Process, c.Record)
+		c.Unchecked = leaves && h.mayReject(k, c.Record)
 
-		return p == nil && (c.Written == 0 || h.now()-c.Written >= int64(idle)) && h.Dormant(c.Process, c.Record)
+		return leaves
 	case p == nil || (p.used != 0 && time.Duration(h.tick.Load()-p.used)*idleUnit < idle) || !p.quiet():
 		return false
 	}
