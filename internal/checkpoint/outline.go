@@ -54,14 +54,19 @@ func outline(latest map[segue.ShardID]Shard) func(Shard) Shard {
 // [Dir.Resolve] has withdrawn the outdated copies. Until it succeeds, no pending shard may be restored or written
 // again: its processes would count as lost.
 //
-// It rarely reads anything, because each checkpoint repeats the pending shards. That matters: the node has joined
-// by now, and cannot renew its lease meanwhile.
+// It rarely reads anything, because each checkpoint repeats the pending shards. It reads without the lock, which
+// lease renewals need, so the caller must not regroup or use the pending processes meanwhile.
 func (d *Dir) LoadEarlier() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	unread := map[string]map[int]*Process{} // by path
 
+	d.mu.Lock()
 	for _, f := range d.files {
-		if err := f.loadRecords(d.node); err != nil {
+		unread[f.path] = f.unread()
+	}
+	d.mu.Unlock()
+
+	for path, wanted := range unread {
+		if err := d.loadRecords(path, wanted); err != nil {
 			return err
 		}
 	}
@@ -69,8 +74,9 @@ func (d *Dir) LoadEarlier() error {
 	return nil
 }
 
-func (f *file) loadRecords(node segue.NodeID) error {
-	wanted := map[int]*Process{} // by position, because Regroup may have moved a process to another shard
+// unread returns the pending processes without a record by position, because Regroup may have changed their shards.
+func (f *file) unread() map[int]*Process {
+	wanted := map[int]*Process{}
 
 	for _, s := range f.pending {
 		for i := range s.Processes {
@@ -80,13 +86,19 @@ func (f *file) loadRecords(node segue.NodeID) error {
 		}
 	}
 
+	return wanted
+}
+
+func (d *Dir) loadRecords(path string, wanted map[int]*Process) error {
 	if len(wanted) == 0 {
 		return nil
 	}
 
+	d.log.Info("reading an earlier checkpoint", "file", path, "processes", len(wanted))
+
 	position := 0
 
-	_, err := Each(f.path, node, func(s Shard) {
+	_, err := Each(path, d.node, func(s Shard) {
 		for _, saved := range s.Processes {
 			position++
 
@@ -98,7 +110,7 @@ func (f *file) loadRecords(node segue.NodeID) error {
 		}
 	})
 	if len(wanted) > 0 { // damage to other shards does not matter
-		return fmt.Errorf("checkpoint: failed to read %s again; restart this node: %w", f.path, cmp.Or(err, os.ErrNotExist))
+		return fmt.Errorf("checkpoint: failed to read %s again; restart this node: %w", path, cmp.Or(err, os.ErrNotExist))
 	}
 
 	return nil

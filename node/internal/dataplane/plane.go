@@ -51,6 +51,7 @@ type Plane struct {
 	offset     atomic.Uint64      // added to the generation in Token; see [notes.TokenOffset]
 	stopDriver context.CancelFunc // stops the driver before the node stops
 	ended      chan struct{}      // closed when the driver has stopped
+	beginning  atomic.Bool        // entries wait until begin has returned, which may take as long as reading a checkpoint
 
 	fedMu   sync.Mutex // guards the fields below
 	fed     uint64     // the driver has seen the log up to this index
@@ -138,8 +139,8 @@ func (dp *Plane) begin(d *handoff.Driver) error {
 
 	dp.Cluster.Table(dp.followGeneration)
 
-	dp.fedMu.Lock()
-	defer dp.fedMu.Unlock()
+	dp.beginning.Store(true) // the states below include every entry that Applied did not hold back
+	defer dp.beginning.Store(false)
 
 	index, states := dp.Cluster.States()
 	dp.Restorer.Regroup(states, dp.Cluster.Shards())
@@ -152,6 +153,9 @@ func (dp *Plane) begin(d *handoff.Driver) error {
 	if err := dp.Restorer.Dir.LoadEarlier(); err != nil {
 		return err // without a published driver, the node neither offers its shards nor writes a checkpoint
 	}
+
+	dp.fedMu.Lock()
+	defer dp.fedMu.Unlock()
 
 	for i := range states {
 		dp.Restorer.Follow(d, &states[i], index)
@@ -168,6 +172,13 @@ func (dp *Plane) begin(d *handoff.Driver) error {
 
 // Applied passes an applied log entry to the driver. It is called from one goroutine.
 func (dp *Plane) Applied(u cluster.Update) {
+	if dp.beginning.Load() { // waiting for fedMu instead would keep the clock of testing/synctest from advancing
+		select {
+		case <-dp.Lifecycle.Started:
+		case <-dp.ended:
+		}
+	}
+
 	dp.fedMu.Lock()
 	defer dp.fedMu.Unlock()
 

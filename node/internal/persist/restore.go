@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
@@ -13,6 +14,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
 )
+
+// offerTimeout is how long [Restorer.Offer], which is part of a lease renewal, waits for the driver.
+const offerTimeout = time.Second
 
 // A Restorer passes each checkpointed shard to the driver when the Raft log makes this node its owner again.
 type Restorer struct {
@@ -30,11 +34,13 @@ type Restorer struct {
 func (r *Restorer) Latest() segue.Incarnation { return r.Dir.Latest() }
 
 // Offer returns the shards that this node can restore. It waits until the driver follows the Raft log, so that the
-// driver sees their next change of owner.
+// driver sees their next change of owner. If that takes long, as on a slow disk, it returns [cluster.KeptUnknown].
 func (r *Restorer) Offer(ctx context.Context) (segue.Incarnation, []segue.ShardID) {
 	if r.Latest() != 0 {
 		select {
 		case <-r.Started:
+		case <-time.After(offerTimeout):
+			return cluster.KeptUnknown, nil
 		case <-ctx.Done():
 		}
 	}

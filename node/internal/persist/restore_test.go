@@ -1,0 +1,95 @@
+package persist_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+const slowReadTime = time.Minute // twice the default of Config.FenceAfter
+
+// A slowRead is a log handler that delays the read of an earlier checkpoint.
+type slowRead struct{ slog.Handler }
+
+func (h slowRead) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "reading an earlier checkpoint" {
+		time.Sleep(slowReadTime)
+	}
+
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h slowRead) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return slowRead{h.Handler.WithAttrs(attrs)}
+}
+
+// stopWithEarlierCheckpoint stops the hosts, and hides the state of "old" behind a later checkpoint that lacks it.
+func (s *site) stopWithEarlierCheckpoint() {
+	members, err := s.admin().Members(s.t.Context())
+	fleettest.Must(s.t, err)
+
+	old := slices.IndexFunc(members, func(m admin.Member) bool { return m.Node == s.nodes["old"].Name().String() })
+	id, path := members[old].ID, filepath.Join(s.dir, "old", "checkpoint")
+
+	s.MustStop(s.nodes["new"])
+	s.MustStop(s.nodes["old"])
+
+	inc, _, err := checkpoint.Read(path, id)
+	fleettest.Must(s.t, err)
+	fleettest.Must(s.t, os.Rename(path, fmt.Sprint(path, ".", inc)))
+	fleettest.Must(s.t, checkpoint.Write(path, checkpoint.Owner{Node: id, Inc: inc + 1}, func(yield func(checkpoint.Shard, error) bool) {
+		yield(checkpoint.Shard{}, nil)
+	}))
+}
+
+func TestSlowReadOfAnEarlierCheckpoint(t *testing.T) {
+	t.Parallel()
+
+	for name, meanwhile := range map[string]func(s *site){
+		"undisturbed":  func(*site) {},
+		"a host joins": func(s *site) { s.launch("new") },
+		"the node restarts": func(s *site) {
+			s.t.Log("the node exits with", s.Stop(s.nodes["old"]))
+			s.launch("old")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s, log := newSite(t, 0), new(testcluster.Log)
+				s.stopWithEarlierCheckpoint()
+
+				s.nodes["old"] = s.Launch(node.Config{
+					Name: "old", DataDir: filepath.Join(s.dir, "old"), Shards: 1, Voters: 1, Checkpoint: true,
+					Release: "1.0.0", Kinds: totals(s, schema.MustDefine[total[int32]]("total", 1)),
+					Logger: slog.New(sabotage.Breakpoint{Handler: slowRead{slog.NewTextHandler(log, nil)}}),
+				})
+
+				s.Advance(slowReadTime / 4)
+				meanwhile(s)
+				s.Advance(slowReadTime)
+
+				if !log.Has("reading an earlier checkpoint") {
+					t.Error("the node read no earlier checkpoint")
+				}
+
+				s.WaitReady(s.nodes["old"])
+				s.audit()
+			})
+		})
+	}
+}
