@@ -9,6 +9,13 @@ import (
 // processes occupy memory on both the source and the target. A shard with more gets a session of its own.
 const sessionProcesses = 4_000
 
+// The size of passive processes is unknown until they are read. The planner therefore reads sessionReads shards at a
+// time, and adds no shard to a session for which it has read sessionBytes.
+const (
+	sessionReads = 2
+	sessionBytes = 8 << 20
+)
+
 // A Fetch is a request to read passive processes from the store. See [protocol.Fetch].
 type Fetch = protocol.Fetch
 
@@ -63,6 +70,8 @@ type sessionPlan struct {
 	shards    []segue.ShardID // shards that are ready to move
 	selected  int             // counts the ready shards and those still being read from the store
 	processes int
+	reading   int  // shards that are being read
+	bytes     int  // read so far
 	full      bool // no further shard is considered
 }
 
@@ -92,4 +101,12 @@ func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
 	if protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
 		p.shards = append(p.shards, s.shard)
 	}
+
+	bytes, reading := protocol.Prefetched(s.replica)
+	if reading {
+		p.reading++
+	}
+
+	p.bytes += bytes
+	p.full = p.reading >= sessionReads || p.bytes >= sessionBytes
 }

@@ -22,6 +22,7 @@ type passivation struct {
 	now       int64  // clock when processes were last passivated, minus the total time without a lease
 	heldUntil int64  // no process is passivated before this time
 	fetch     uint64 // the pending fetch of the whole shard, 0 for none
+	bytes     int    // size of the records that the last such fetch has brought for the next session
 	failed    bool   // the last such fetch failed
 	messages  bool   // a passive process's stored reply table may hold the ID of a message from another process
 	timed     bool   // a passive process may have a timer
@@ -230,7 +231,7 @@ func Prefetch(r *Replica, s view.Session, now int64) bool {
 	case r.passive.fetch != 0:
 	case r.dir.passive.Len() > 0:
 		r.turns++
-		r.passive.fetch = r.turns
+		r.passive.fetch, r.passive.bytes = r.turns, 0
 		r.cfg.Storage.Fetch(Fetch{Shard: r.cfg.Shard, Turn: r.turns})
 	default:
 		for _, p := range r.sorted() {
@@ -242,6 +243,9 @@ func Prefetch(r *Replica, s view.Session, now int64) bool {
 
 	return false
 }
+
+// Prefetched returns the size of the records that [Prefetch] has brought into memory, and whether it is still reading.
+func Prefetched(r *Replica) (bytes int, reading bool) { return r.passive.bytes, r.passive.fetch != 0 }
 
 // Unreadable reports whether the last attempt to bring the shard into memory failed.
 func Unreadable(r *Replica) bool { return r.passive.failed && Passive(r) > 0 }
@@ -276,6 +280,7 @@ func (r *Replica) Fetched(f Fetch, list []Stored, at Moment, out *Effects) {
 	for i := range list {
 		s := &list[i]
 		if p := r.find(s.Process); p != nil && s.Record.Bytes != nil && p.disk&passive != 0 && p.turn == 0 && p.ver == s.Record.Ver {
+			r.passive.bytes += len(s.Record.Bytes)
 			r.reactivate(s, at, out)
 		}
 	}

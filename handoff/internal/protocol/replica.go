@@ -201,7 +201,7 @@ func (r *Replica) become(q Role) {
 	r.gate.shut = r.gate.shut || (q == Owner && !r.role.source())
 	r.role = q
 	r.passive.heldUntil = 0
-	r.passive.fetch = 0
+	r.passive.fetch, r.passive.bytes = 0, 0
 }
 
 // open takes a role in a new session.

@@ -142,8 +142,11 @@ func (f *Fetcher) shard(ctx context.Context, request handoff.Fetch) {
 		}
 	}
 
+	w.Loads.Wait(ctx) // the shards of earlier sessions may still be in memory
+
 	err := w.read(ctx, request.Shard, segue.Address{}, func(p *storedProcess) error {
 		if s, err := w.revive(p); err == nil {
+			w.Loads.Loaded(len(s.Record.Bytes))
 			part = append(part, s)
 		}
 
