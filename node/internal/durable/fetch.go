@@ -93,7 +93,7 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 	case err != nil:
 		d.FetchFailed(request, err)
 	case damage != nil:
-		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
+		w.Log.ErrorContext(ctx, "a stored process is damaged; check the disk, and see \"segue losses\"",
 			"shard", request.Shard, "process", request.Process.String(), "err", damage)
 		w.health.setDamaged(request.Process, request.Shard)
 
