@@ -233,6 +233,10 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", err)
 	}
 
+	if err := j.compareClocks(ask, leader); err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+
 	req := ownership.Join{
 		Node: j.id, Start: j.c.start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.c.addrs(),
 		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.store.Durable(),

@@ -111,6 +111,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	c.lastGrant.Store(&grant)
 
 	if leader != c.id {
+		c.cfg.Time.Observe(leader, grant.Time, sent)
 		c.cfg.Time.Follow(grant.Time, sent)
 	}
 

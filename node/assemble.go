@@ -57,7 +57,7 @@ func (n *Node) assembleHost() {
 	n.lifecycle = &lifecycle.State{
 		Cluster: n.cluster,
 		Clock:   n.cfg.Clock,
-		Time:    n.time.Now,
+		Time:    n.time.Instant,
 		Started: make(chan struct{}),
 		Stopped: make(chan struct{}),
 	}
@@ -67,7 +67,7 @@ func (n *Node) assembleHost() {
 	n.images = &image.Codec{
 		Kinds:       n.kinds.ImageKinds(),
 		Now:         n.cfg.Clock,
-		Time:        n.time.Now,
+		Time:        n.time.Instant,
 		Log:         n.log,
 		TrimResidue: n.peers.TrimResidue,
 		PatchBudget: image.PatchBudget(n.memory.Usage().Limit),

@@ -23,7 +23,7 @@ func (n *Node) connect() {
 	n.host.Observe(host.Observer{Deferred: n.deferred.Note})
 	n.host.Observe(host.Observer{Staged: n.backups.Staged.Note})
 	n.host.Register(n.operator.Commands()...)
-	n.host.Register(follow.Commands(n.time.Now)...)
+	n.host.Register(follow.Commands(n.time.Instant)...)
 	n.host.Register(n.rewriter.Command())
 
 	n.memory.LastResort = n.plane.LastResort

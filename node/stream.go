@@ -117,7 +117,7 @@ func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {
 	if turn.OnCopy() {
 		log.Append(event, eventlog.Stamp{}, eventlog.Retention{})
 	} else {
-		log.Append(event, eventlog.Stamp{Epoch: rand.Uint64N(epochLimit), Time: t.Now(), Bytes: int64(len(encoded))}, def.Retention)
+		log.Append(event, eventlog.Stamp{Epoch: rand.Uint64N(epochLimit), Time: turn.Now(), Bytes: int64(len(encoded))}, def.Retention)
 	}
 
 	return nil

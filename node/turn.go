@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
@@ -41,7 +43,10 @@ func (t *Turn) Token() segue.Token { return (*host.Turn)(t).Token() }
 
 // Now returns the time of the turn, which is constant during it. Handlers should use it
 // instead of the system clock: if this machine's clock is wrong, Now follows those of most nodes.
-func (t *Turn) Now() time.Time { return (*host.Turn)(t).Now() }
+func (t *Turn) Now() time.Time { return (*host.Turn)(t).Now().Time }
+
+// Instant is [Turn.Now] with its uncertainty. It is for Segue's own packages.
+func (t *Turn) Instant(wire.Internal) clustertime.Instant { return (*host.Turn)(t).Now() }
 
 // Rand returns a source of random numbers for this turn.
 func (t *Turn) Rand() *rand.Rand { return (*host.Turn)(t).Rand() }

@@ -53,7 +53,7 @@ func writeValue(w *write) *packed { return &w.Value }
 
 // live hides an expired entry whose timer has yet to fire.
 func (e *entry) live(t *node.Turn) entry {
-	if !e.Expires.IsZero() && !t.Now().Before(e.Expires) {
+	if !e.Expires.IsZero() && !t.Instant(wire.Internal{}).Earliest().Before(e.Expires) {
 		return entry{}
 	}
 
@@ -96,7 +96,7 @@ func (c *codec) handleWrite(t *node.Turn, e *entry, w write) (writeResult, error
 			return writeResult{}, err
 		}
 
-		next.Expires = t.Now().Add(w.TTL).UTC()
+		next.Expires = t.Instant(wire.Internal{}).Latest().Add(w.TTL).UTC()
 	case w.Expiry == expiryKeep && current.Revision != 0:
 		next.Expires = current.Expires
 	default:

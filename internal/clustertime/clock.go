@@ -40,7 +40,8 @@ type sample struct{ least, most, taken int64 }
 type Clock struct {
 	wall   func() time.Time
 	steady clock.Clock
-	offset atomic.Pointer[int64] // the cluster's time minus steady; nil while it is unknown
+	offset atomic.Pointer[int64]  // the cluster's time minus steady; nil while it is unknown
+	spread atomic.Pointer[spread] // of the peers' wall clocks; used only while offset is nil
 
 	mu    sync.Mutex // guards peers, and serializes changes of offset
 	peers map[segue.NodeID]sample
@@ -110,8 +111,12 @@ func (c *Clock) Observe(peer segue.NodeID, r Reading, sent int64) {
 		c.peers[peer] = c.sampleOf(r.Wall, sent)
 	}
 
-	if r.Cluster != 0 && c.offset.Load() == nil {
+	switch {
+	case c.offset.Load() != nil:
+	case r.Cluster != 0:
 		c.confine(c.sampleOf(r.Cluster, sent))
+	default:
+		c.spread.Store(c.measureSpread())
 	}
 }
 
@@ -144,8 +149,8 @@ func (c *Clock) Lead(others []segue.NodeID) time.Duration {
 	slices.Sort(most)
 
 	median := sample{least: least[len(least)-majority], most: most[majority-1]}
-	if c.offset.Load() == nil && len(least) < nodes && median.most-median.least > int64(MaxSkew) {
-		return 0 // the missing nodes decide; a guess could spread one wrong clock to all nodes
+	if c.offset.Load() == nil && median.most-median.least > int64(MaxSkew) {
+		return 0 // a guess could spread one wrong clock to all nodes
 	}
 
 	return c.confine(median)

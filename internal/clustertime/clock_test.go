@@ -55,6 +55,7 @@ func TestLeaderFollowsOnlyAMajority(t *testing.T) {
 		"majority of the respondents": {own: hour, peers: []time.Duration{hour, 0}, silent: 2},
 		"delayed responses":           {peers: []time.Duration{0, 0}, delay: time.Minute},
 		"restart with a tie":          {fresh: true, own: hour, peers: []time.Duration{0}, silent: 1, want: hour, undecided: true},
+		"restart of two":              {fresh: true, own: hour, peers: []time.Duration{0}, want: hour, undecided: true},
 		"restart with agreement":      {fresh: true, peers: []time.Duration{0}, silent: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -114,4 +115,31 @@ func TestRestartedLeaderContinuesTheTime(t *testing.T) {
 	m.Observe(segue.NodeID{1}, peer.Read(), 0)
 	m.Lead([]segue.NodeID{{1}})
 	m.want(t, 0)
+}
+
+func TestMarginCoversDisputedClocks(t *testing.T) {
+	t.Parallel()
+
+	m, peer := newMachine(0), newMachine(0)
+	observe := func(what string, r clustertime.Reading, sent time.Duration, want clustertime.Margin) {
+		t.Helper()
+		m.Observe(segue.NodeID{1}, r, int64(sent))
+
+		if got := m.Instant().Margin; got != want {
+			t.Errorf("%s: the margin is %+v, want %+v", what, got, want)
+		}
+	}
+
+	observe("fast peer", newMachine(hour).Read(), 0, clustertime.Margin{Ahead: hour})
+	observe("corrected peer", newMachine(clustertime.MaxSkew).Read(), 0, clustertime.Margin{})
+	observe("slow peer", newMachine(-hour).Read(), 0, clustertime.Margin{Behind: hour})
+
+	m.uptime = time.Minute
+	observe("only an older version", clustertime.Reading{}, m.uptime, clustertime.Margin{})
+	observe("delayed response", peer.Read(), 0, clustertime.Margin{})
+
+	peer.uptime, peer.skew = m.uptime, hour
+	observe("undecided peer", peer.Read(), m.uptime, clustertime.Margin{Ahead: hour})
+	peer.Lead(nil)
+	observe("known time", peer.Read(), m.uptime, clustertime.Margin{})
 }

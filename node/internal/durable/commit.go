@@ -28,7 +28,7 @@ var errStalled = fmt.Errorf("a write has not finished for %v", stallAfter)
 // rejects. It never skips a write: it reports false only if ctx is done or the node has to stop.
 func (w *Writer) commit(ctx context.Context, group []job) bool {
 	began := time.Now()
-	now, clusterTime := w.Lifecycle.Clock(), w.Lifecycle.Time()
+	now, clusterTime := w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
 	size := 0
 
 	for i := range group {

@@ -225,7 +225,7 @@ func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 
 	s.Record, s.Outdated, err = w.Images.Assemble(chain, chunks)
 	s.Record.Ver, s.Gap = chain.Ver, chain.Gap
-	s.Record.At = now - int64(max(w.Lifecycle.Time().Sub(chain.Made), 0))
+	s.Record.At = now - int64(max(w.Lifecycle.Time().Earliest().Sub(chain.Made), 0))
 	s.Table = chain.Table(now)
 
 	return s, err

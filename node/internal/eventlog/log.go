@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -62,7 +63,7 @@ func (r Retention) Cutoff(now time.Time) int64 {
 // A Stamp is what the log records about an event.
 type Stamp struct {
 	Epoch uint64 // random; used only if the event begins an epoch
-	Time  time.Time
+	Time  clustertime.Instant
 	Bytes int64
 }
 
@@ -113,8 +114,8 @@ func (l *Log[E]) Append(event E, s Stamp, keep Retention) {
 	x.Last.Number++
 	x.Bytes += s.Bytes
 	l.appended = x.Last
-	l.entries.Set(x.Last.Number, entry[E]{Event: &event, Epoch: x.Last.Epoch, Time: s.Time.UnixMilli(), Bytes: s.Bytes})
-	l.trim(&x, keep, keep.Cutoff(s.Time))
+	l.entries.Set(x.Last.Number, entry[E]{Event: &event, Epoch: x.Last.Epoch, Time: s.Time.Latest().UnixMilli(), Bytes: s.Bytes})
+	l.trim(&x, keep, keep.Cutoff(s.Time.Earliest()))
 	l.entries.Set(indexKey, entry[E]{Index: &x})
 }
 

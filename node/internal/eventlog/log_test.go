@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/node/internal/eventlog"
 	"github.com/segue-cluster/segue/seguetest"
@@ -48,7 +49,8 @@ func TestForkedHistories(t *testing.T) {
 
 		for id := range 30 {
 			h := &all[rapid.IntRange(0, len(all)-1).Draw(t, "history")]
-			h.log.Append(event{id}, eventlog.Stamp{Epoch: uint64(id + 1), Bytes: 10, Time: time.Unix(int64(len(h.positions)), 0)}, keep)
+			now := clustertime.Instant{Time: time.Unix(int64(len(h.positions)), 0)}
+			h.log.Append(event{id}, eventlog.Stamp{Epoch: uint64(id + 1), Bytes: 10, Time: now}, keep)
 
 			at, _ := h.log.Locate(eventlog.Start{End: true}, 0)
 			if slices.Contains(issued, at) {
@@ -117,5 +119,25 @@ func TestStoredShape(t *testing.T) {
 
 	if got, err := schema.ShapeFor[state](); err != nil || got.String() != want {
 		t.Errorf("shape = %s, %v", got, err)
+	}
+}
+
+func TestDisputedClocksTrimNoEventEarly(t *testing.T) {
+	t.Parallel()
+
+	var log eventlog.Log[event]
+
+	now := time.Unix(1e9, 0)
+
+	for i, at := range []clustertime.Instant{
+		{Time: now.Add(-time.Hour), Margin: clustertime.Margin{Ahead: time.Hour}},
+		{Time: now},
+		{Time: now.Add(time.Hour), Margin: clustertime.Margin{Behind: time.Hour}},
+	} {
+		log.Append(event{i}, eventlog.Stamp{Epoch: 1, Time: at}, eventlog.Retention{Age: time.Minute})
+
+		if log.Len() != i+1 {
+			t.Fatalf("the log has %d of %d events", log.Len(), i+1)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 	"github.com/segue-cluster/segue/node/internal/codec"
@@ -64,8 +65,8 @@ type (
 
 // Commands returns the built-in turns that read logs. Like any query, their replies wait until the
 // writes that they saw are acknowledged.
-func Commands(clusterTime func() time.Time) []host.Command {
-	read := func(p host.Process, q *pageRequest) (*page, error) { return readPage(p, q, clusterTime()) }
+func Commands(clusterTime func() clustertime.Instant) []host.Command {
+	read := func(p host.Process, q *pageRequest) (*page, error) { return readPage(p, q, clusterTime().Earliest()) }
 
 	return []host.Command{
 		host.NewCommand(pageMessage, host.Reads, image.Live, read),

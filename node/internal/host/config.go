@@ -2,10 +2,10 @@ package host
 
 import (
 	"log/slog"
-	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
@@ -32,7 +32,7 @@ func Standalone(kinds []*kind.Kind, registry *schema.Registry, now clock.Clock, 
 	set := kind.NewSet(kinds)
 
 	return Config{
-		Kinds: set, Registry: registry, Images: &image.Codec{Kinds: set.ImageKinds(), Now: now, Time: time.Now, Log: log},
+		Kinds: set, Registry: registry, Images: &image.Codec{Kinds: set.ImageKinds(), Now: now, Time: clustertime.System, Log: log},
 		Pending: pending.NewTable(), Offers: &bulk.Offers{}, Parked: &parking.Registry{}, Clock: now, Log: log,
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
@@ -39,8 +40,9 @@ type turnExtras struct {
 	set  map[string]*timerRequest // timers set in this turn; nil for a canceled one
 	more int                      // net change in the number of timers once the field set is applied
 
-	scope   *callScope // nil until it is asked for
-	refused error      // fails a query that called End or Cancel, which return no error
+	margin  clustertime.Margin // of Turn.now
+	scope   *callScope         // nil until it is asked for
+	refused error              // fails a query that called End or Cancel, which return no error
 }
 
 // ensureExtras returns the extras for writing, and allocates them if necessary.
@@ -79,12 +81,17 @@ func (t *Turn) Key() string { return t.p.Addr.Key }
 func (t *Turn) Token() segue.Token { return t.token }
 
 // Now returns a time that is constant during the turn.
-func (t *Turn) Now() time.Time {
+func (t *Turn) Now() clustertime.Instant {
 	if t.now.IsZero() {
-		t.now = t.h.images.Time() // most turns do not ask
+		now := t.h.images.Time() // most turns do not ask
+		t.now = now.Time
+
+		if now.Margin != (clustertime.Margin{}) {
+			t.ensureExtras().margin = now.Margin
+		}
 	}
 
-	return t.now
+	return clustertime.Instant{Time: t.now, Margin: t.peekExtras().margin}
 }
 
 // Rand returns a source of random numbers.

@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -26,7 +26,7 @@ type Codec struct {
 	Now   clock.Clock
 	Log   *slog.Logger
 	// Time returns the cluster's time, for timestamps in states and records.
-	Time func() time.Time
+	Time func() clustertime.Instant
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes.

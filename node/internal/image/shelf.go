@@ -91,7 +91,8 @@ func (x *Codec) exchange(k *Kind, r *handoff.Record, writer span) bool {
 
 	attachZones(r, nil)
 
-	other := shelf{Writer: writer, At: x.Time().UnixMilli(), Record: *r}
+	now := x.Time()
+	other := shelf{Writer: writer, At: now.Latest().UnixMilli(), Record: *r}
 	other.Record.Table, other.Record.Outbox = nil, nil
 	other.Record.Ext = without(r.Ext, handoff.ExtShelf, extMajor, extUnread)
 	maps.DeleteFunc(other.Record.Ext, func(name string, _ []byte) bool { return describesMessages(name) })
@@ -111,7 +112,7 @@ func (x *Codec) exchange(k *Kind, r *handoff.Record, writer span) bool {
 	}
 
 	for i := range next.Timers {
-		next.Timers[i].Remaining -= max(other.At-own.At, 0) * int64(time.Millisecond)
+		next.Timers[i].Remaining -= max(now.Earliest().UnixMilli()-own.At, 0) * int64(time.Millisecond)
 	}
 
 	*r = next

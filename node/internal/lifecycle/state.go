@@ -12,13 +12,14 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/clustertime"
 )
 
 // State holds the phase of a node and, once it has joined, its handoff driver.
 type State struct {
 	Cluster *cluster.Cluster
 	Clock   clock.Clock
-	Time    func() time.Time // the cluster's time, for timestamps that other nodes read
+	Time    func() clustertime.Instant // the cluster's time, for timestamps that other nodes read
 
 	Started   chan struct{}   // closed when the driver is published
 	Stopped   chan struct{}   // closed when the node no longer serves
