@@ -21,7 +21,7 @@ import (
 const (
 	sleepersPerKind = 6                // a block has at least four, and a session sends its first process singly
 	sleeperDelay    = 15 * time.Second // of their timers, which fire before, during and after a move
-	sleeperTTL      = 240 * time.Hour  // beyond any clock skew, which cluster time may follow after a restart of all nodes
+	sleeperTTL      = 24 * time.Hour   // no seed runs that long
 )
 
 // sleeperKeys returns keys of a kind in the shard of the first account.
