@@ -2,35 +2,51 @@ package cluster
 
 import (
 	"context"
-	"fmt"
-	"slices"
+	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 )
 
-// compareClocks reads the clock of the leader or, on the leader, of another voter. A member loads stored timers as soon
+// compareClocks reads the clock of the leader or, on the leader, of another server. A member loads stored timers as soon
 // as it has joined, so it must know by then whether its own clock may be wrong.
 func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 	if j.cfg.Time.Read().Cluster != 0 {
 		return nil
 	}
 
-	peers := []segue.NodeID{leader}
-	if leader == j.id {
-		peers = slices.DeleteFunc(voterIDs(j.raft), func(id segue.NodeID) bool { return id == j.id })
+	if leader != j.id {
+		_, err := j.c.statusOf(ctx, leader)
+
+		return err
+	}
+
+	servers, _, err := j.raft.Servers()
+	if err != nil {
+		return err
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	var asking sync.WaitGroup
+	var (
+		asking sync.WaitGroup
+		read   atomic.Bool
+	)
 
-	errs := make([]error, len(peers))
+	required := false // a sole voter must be able to start alone
 
-	for i, id := range peers {
+	for _, s := range servers {
+		if s.ID == j.id {
+			continue
+		}
+
+		required = required || s.Voter
+
 		asking.Go(func() {
-			if _, errs[i] = j.c.statusOf(ctx, id); errs[i] == nil {
+			if _, err := j.c.statusOf(ctx, s.ID); err == nil {
+				read.Store(true)
 				cancel()
 			}
 		})
@@ -38,13 +54,9 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 
 	asking.Wait()
 
-	if len(peers) == 0 || slices.Contains(errs, nil) {
-		return nil
+	if required && !read.Load() {
+		return errors.New("failed to compare clocks: no other voter is responding")
 	}
 
-	if leader == j.id { // drop the code, which concerns the peer but could make enter give up
-		return fmt.Errorf("failed to read the clock of another voter: %s", errs[0].Error())
-	}
-
-	return errs[0]
+	return nil
 }

@@ -2,13 +2,18 @@ package service_test
 
 import (
 	"fmt"
+	"net/netip"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguemap"
 	"github.com/segue-cluster/segue/seguetest"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 // Two of three nodes return from an outage, one of them with a wrong clock. No map entry expires early, whether it was
@@ -85,4 +90,44 @@ func restartWithDisputedClocks(t *testing.T, s *site, skew time.Duration) {
 	s.Advance(time.Minute)
 	want("before-")
 	want("during-")
+}
+
+// A cluster of two has one voter, which could load its store before the first poll of a distant peer returns.
+func TestSoleVoterRestartsWithAFastClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, entries := t.TempDir(), seguemap.MustDefine[counter]("entries", 1)
+		disks := map[string]*memstore.Disk{"voter": memstore.New(memstore.Config{}), "peer": memstore.New(memstore.Config{})}
+		c := testcluster.New(t, testcluster.Config{})
+
+		start := func(name string, skew time.Duration) *testcluster.Node {
+			n := c.Launch(node.Config{
+				Name: name, DataDir: filepath.Join(dir, name), Kinds: []node.Kind{entries.Kind()},
+				Durability: node.DurabilitySync, Store: disks[name].Open(), WallClock: func() time.Time { return time.Now().Add(skew) },
+			})
+			c.WaitReady(n)
+
+			return n
+		}
+
+		voter := start("voter", 0)
+		m := entries.Open(start("peer", 0).Node)
+
+		eachKey(func(key string) {
+			if err := m.Put(t.Context(), key, counter{}, seguemap.TTL(time.Hour)); err != nil {
+				t.Fatal(err)
+			}
+		})
+
+		c.Advance(5 * time.Second)
+		c.Network().Delay(func(_, _ netip.Addr) time.Duration { return 40 * time.Millisecond })
+		c.Kill(voter)
+		start("voter", 48*time.Hour)
+		c.Advance(5 * time.Second)
+
+		eachKey(func(key string) {
+			if _, found, err := m.Get(t.Context(), key); err != nil || !found {
+				t.Fatalf("%s: found = %v, %v", key, found, err)
+			}
+		})
+	})
 }
