@@ -155,6 +155,8 @@ func (n *Node) profile() ownership.Profile {
 	p.ReplacesMirrors = true
 	if d := n.lifecycle.Driver(); d != nil {
 		p.MayAdopt = d.MayAdopt()
+	} else if n.restorer.Latest() != 0 {
+		p.Unverified = true
 	}
 
 	return p

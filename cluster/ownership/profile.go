@@ -33,7 +33,8 @@ type Profile struct {
 	MemoryPercent int `msgpack:"mp,omitempty"`
 	// StorageFault says what is wrong with the node's store.
 	StorageFault string `msgpack:"sf,omitempty"`
-	// Unverified is set until the node has reached its store and found it to be the cluster's.
+	// Unverified is set until the node has reached its store and found it to be the cluster's, and while it reads
+	// a checkpoint.
 	Unverified bool `msgpack:"sv,omitempty"`
 
 	// ReplacesMirrors is set if the node, as an owner, keeps a shard's old mirror until the newly assigned mirror

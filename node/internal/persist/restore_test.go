@@ -38,15 +38,14 @@ func (h slowRead) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 // stopWithEarlierCheckpoint stops the hosts, and hides the state of "old" behind a later checkpoint that lacks it.
-func (s *site) stopWithEarlierCheckpoint() {
+func (s *site) stopWithEarlierCheckpoint(hosts ...*testcluster.Node) {
 	members, err := s.admin().Members(s.t.Context())
 	fleettest.Must(s.t, err)
 
 	old := slices.IndexFunc(members, func(m admin.Member) bool { return m.Node == s.nodes["old"].Name().String() })
 	id, path := members[old].ID, filepath.Join(s.dir, "old", "checkpoint")
 
-	s.MustStop(s.nodes["new"])
-	s.MustStop(s.nodes["old"])
+	s.MustStop(hosts...)
 
 	inc, _, err := checkpoint.Read(path, id)
 	fleettest.Must(s.t, err)
@@ -54,6 +53,17 @@ func (s *site) stopWithEarlierCheckpoint() {
 	fleettest.Must(s.t, checkpoint.Write(path, checkpoint.Owner{Node: id, Inc: inc + 1}, func(yield func(checkpoint.Shard, error) bool) {
 		yield(checkpoint.Shard{}, nil)
 	}))
+}
+
+// launchSlow starts a host that is slow to read an earlier checkpoint, if it has one.
+func (s *site) launchSlow(name string, shards uint32, log *testcluster.Log) *testcluster.Node {
+	s.nodes[name] = s.Launch(node.Config{
+		Name: name, DataDir: filepath.Join(s.dir, name), Shards: shards, Voters: 1, Checkpoint: true, BalanceAfter: time.Second,
+		Release: "1.0.0", Kinds: totals(s, schema.MustDefine[total[int32]]("total", 1)),
+		Logger: slog.New(sabotage.Breakpoint{Handler: slowRead{slog.NewTextHandler(log, nil)}}),
+	})
+
+	return s.nodes[name]
 }
 
 func TestSlowReadOfAnEarlierCheckpoint(t *testing.T) {
@@ -71,13 +81,9 @@ func TestSlowReadOfAnEarlierCheckpoint(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s, log := newSite(t, 0), new(testcluster.Log)
-				s.stopWithEarlierCheckpoint()
-
-				s.nodes["old"] = s.Launch(node.Config{
-					Name: "old", DataDir: filepath.Join(s.dir, "old"), Shards: 1, Voters: 1, Checkpoint: true,
-					Release: "1.0.0", Kinds: totals(s, schema.MustDefine[total[int32]]("total", 1)),
-					Logger: slog.New(sabotage.Breakpoint{Handler: slowRead{slog.NewTextHandler(log, nil)}}),
-				})
+				s.MustStop(s.nodes["new"])
+				s.stopWithEarlierCheckpoint(s.nodes["old"])
+				s.launchSlow("old", 1, log)
 
 				s.Advance(slowReadTime / 4)
 				meanwhile(s)
@@ -92,4 +98,44 @@ func TestSlowReadOfAnEarlierCheckpoint(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDrainAvoidsANodeThatReadsACheckpoint(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const shards = 12
+
+		s := &site{
+			t: t, dir: t.TempDir(), Cluster: testcluster.New(t, testcluster.Config{}),
+			nodes: map[string]*testcluster.Node{}, want: map[string]int64{},
+		}
+		t.Cleanup(func() { s.Kill(s.Nodes()...) })
+
+		names, log := []string{"keeper", "old", "leaver"}, new(testcluster.Log)
+		for _, name := range names {
+			s.WaitReady(s.launchSlow(name, shards, log))
+		}
+
+		s.Advance(10 * time.Second) // each node gets shards
+
+		for i := range 4 * shards {
+			s.raise(fmt.Sprint("total/", i), raise{By: 1})
+		}
+
+		s.stopWithEarlierCheckpoint(s.Nodes()...)
+
+		for _, name := range names {
+			s.launchSlow(name, shards, log)
+		}
+
+		s.Advance(slowReadTime / 4)
+		s.MustStop(s.nodes["leaver"])
+		s.Advance(slowReadTime)
+
+		if !log.Has("reading an earlier checkpoint") {
+			t.Error("the node read no earlier checkpoint")
+		}
+
+		s.audit()
+	})
 }
