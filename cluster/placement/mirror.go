@@ -159,12 +159,12 @@ func prefer(hosts []segue.NodeID, match func(segue.NodeID) bool) []segue.NodeID 
 
 // blocksRejoin reports whether a shard's mirror prevents a quarantined process, which the mirror lacks, from
 // rejoining the shard. It ignores a process that the owner's own release cannot encode, which would only be
-// quarantined again.
+// quarantined again, unless a retry has lifted its hold.
 func blocksRejoin(t *ownership.Table, home *ownership.Shard) bool {
 	for id, s := range t.All() {
 		q := t.Isolated(id)
 		if q != nil && &t.Shards[q.Home] == home && s.Owner == home.Owner && s.Session.ID == 0 && s.Lost == 0 && !q.Unread &&
-			q.Release != t.Members[home.Owner].Release {
+			(q.Release != t.Members[home.Owner].Release || (s.Hold == ownership.Hold{} && s.Assigned.IsZero())) {
 			return true
 		}
 	}

@@ -1,0 +1,62 @@
+package passivation_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
+)
+
+func TestExchangeWithADamagedMirror(t *testing.T) {
+	in(t, false, func(w *world) {
+		a := w.Start(w.config("a", "1.0.0", node.Mirrors(1)))
+		w.depositAll(a, "first", 1)
+
+		b := w.Start(w.config("b", "2.0.0", node.Mirrors(1)))
+		w.awaitPassive(b, jars)
+		w.depositAll(a, "second", 2) // a pairing checks the states that it sends in blocks, but updates stay unchecked
+		w.awaitPassive(b, jars)
+
+		addr, _ := segue.ParseAddress(jar(0))
+		if !w.disk("b").Damage(segue.ShardOf(addr, shards), []byte("p"+jar(0)+"\x00")) {
+			w.Fatal("no record to damage")
+		}
+
+		ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
+		w.check(err)
+		w.Eventually(func() error {
+			ro, err = w.Admin().Rollout(w.Context(), ro.Revision)
+			if err != nil || ro.Ledger.Moved != jars-1 || ro.Ledger.Quarantined != 1 {
+				return errors.Join(fmt.Errorf("the ledger is %+v", ro.Ledger), err)
+			}
+
+			return nil
+		})
+		w.depositAll(b, "third", 3)
+		w.Advance(10 * time.Second) // the shard gets a mirror again
+
+		_, err = w.Admin().RetryProcess(w.Context(), jar(0))
+		w.check(err)
+		w.Eventually(func() error {
+			if list, err := w.Admin().Quarantined(w.Context()); err != nil || len(list) > 0 {
+				return errors.Join(fmt.Errorf("quarantined: %+v", list), err)
+			}
+
+			return nil
+		})
+		w.check(w.Stop(a))
+		w.awaitPassive(b, jars)
+
+		for i, id := range []string{"first", "second", "third", "fourth"} {
+			w.depositAll(b, id, int64(i+1))
+		}
+
+		if losses, err := w.Admin().Losses(w.Context()); err != nil || len(losses) > 0 {
+			w.Errorf("losses = %+v, %v, want none", losses, err)
+		}
+	})
+}
