@@ -9,22 +9,30 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
 )
+
+// startWithDamagedMirror makes two deposits, and damages the passive copy of the first jar on the mirror.
+func (w *world) startWithDamagedMirror() (owner, mirror *seguetest.Node) {
+	a := w.Start(w.config("a", "1.0.0", node.Mirrors(1)))
+	w.depositAll(a, "first", 1)
+
+	b := w.Start(w.config("b", "2.0.0", node.Mirrors(1)))
+	w.awaitPassive(b, jars)
+	w.depositAll(a, "second", 2) // a pairing checks the states that it sends in blocks, but updates stay unchecked
+	w.awaitPassive(b, jars)
+
+	addr, _ := segue.ParseAddress(jar(0))
+	if !w.disk("b").Damage(segue.ShardOf(addr, shards), []byte("p"+jar(0)+"\x00")) {
+		w.Fatal("no record to damage")
+	}
+
+	return a, b
+}
 
 func TestExchangeWithADamagedMirror(t *testing.T) {
 	in(t, false, func(w *world) {
-		a := w.Start(w.config("a", "1.0.0", node.Mirrors(1)))
-		w.depositAll(a, "first", 1)
-
-		b := w.Start(w.config("b", "2.0.0", node.Mirrors(1)))
-		w.awaitPassive(b, jars)
-		w.depositAll(a, "second", 2) // a pairing checks the states that it sends in blocks, but updates stay unchecked
-		w.awaitPassive(b, jars)
-
-		addr, _ := segue.ParseAddress(jar(0))
-		if !w.disk("b").Damage(segue.ShardOf(addr, shards), []byte("p"+jar(0)+"\x00")) {
-			w.Fatal("no record to damage")
-		}
+		a, b := w.startWithDamagedMirror()
 
 		ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
 		w.check(err)
@@ -59,4 +67,33 @@ func TestExchangeWithADamagedMirror(t *testing.T) {
 			w.Errorf("losses = %+v, %v, want none", losses, err)
 		}
 	})
+}
+
+// An update replaces the damaged state, but not the request IDs that were stored with it.
+func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
+	for name, updates := range map[string]int{"exchanged at once": 1, "replaced at the next write": 2} {
+		t.Run(name, func(t *testing.T) {
+			in(t, false, func(w *world) {
+				a, b := w.startWithDamagedMirror()
+
+				for i := range updates {
+					_, err := node.CallOnce[contents](w.Context(), a.Node, fmt.Sprint("update", i), jar(0), deposit{N: 1})
+					w.check(err)
+					w.Advance(10 * time.Second)
+				}
+
+				ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
+				w.check(err)
+				w.Advance(10 * time.Second)
+				w.depositAll(b, "first", 1)
+
+				ro, err = w.Admin().Rollout(w.Context(), ro.Revision)
+				w.check(err)
+
+				if l := ro.Ledger; l.Moved+l.Quarantined != jars || (updates > 1 && l.Quarantined > 0) {
+					w.Errorf("the ledger is %+v", l)
+				}
+			})
+		})
+	}
 }

@@ -25,7 +25,7 @@ func (r *Replica) checkCopies(a *Arrival) {
 		rest = rest[size:]
 
 		p := r.procs[segue.Address{Kind: a.Block.Kind, Key: a.Block.Keys[i]}]
-		if p != nil && p.mode == Mirror && p.ver == m.Ver && p.runnable(m.State) && !r.needsCheck(p) {
+		if p != nil && p.mode == Mirror && p.ver == m.Ver && p.runnable(m.State) && !r.needsCheck(p) && p.addr != r.passive.forgot {
 			c, _ := m.Contents() // after an error, the idle time stays 0 (unknown)
 			a.checked.members[i].size, a.checked.idle[i] = uint32(size), c.Idle
 		}

@@ -133,7 +133,8 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 		r.store(p, f, out)
 	}
 
-	if p.broken == "" { // if the copy is unusable, the missing confirmation makes the owner drop this mirror
+	// If the copy is unusable, the missing confirmation makes the owner drop this mirror.
+	if p.broken == "" && r.passive.forgot == (segue.Address{}) {
 		r.acknowledge(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
 	}
 }
@@ -232,6 +233,12 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 		}
 
 		r.nack(p, fmt.Sprintf("the mirror has version %d in mode %s, not %d", p.ver, p.mode, f.Ver), out)
+
+		return
+	}
+
+	if p.addr == r.passive.forgot {
+		r.nack(p, "the mirror's stored copy of its request IDs is damaged", out)
 
 		return
 	}

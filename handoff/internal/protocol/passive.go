@@ -27,6 +27,10 @@ type passivation struct {
 	messages  bool   // a passive process's stored reply table may hold the ID of a message from another process
 	timed     bool   // a passive process may have a timer
 	unchecked bool   // this mirror has a passive process that its release may reject
+
+	// A process whose reply table this mirror has lost with a damaged record. The mirror then stops confirming, so that a
+	// live owner replaces it. It must not end itself: if the owner has died, it has the only copy.
+	forgot segue.Address
 }
 
 // A Fetch asks the store for one process or, if Process is zero, for the whole shard. Its outcome is passed to
@@ -297,6 +301,10 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case found: // wrong version: a later owner has written it, or this mirror's own writes are still queued
 		p.refuseQueued(segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
 	case p.stored != nil && !r.checking(p): // missing or damaged in the store, but a record from another node can replace it
+		if p.mode == Mirror && p.disk&remembers != 0 && len(list) > 0 { // a missing record may have ended with this update
+			r.passive.forgot = p.addr
+		}
+
 		p.disk &^= passive | remembers
 		r.persistWhole(p, p.stored, 0, at.Now)
 		r.reactivate(&Stored{Process: p.addr}, at, out)

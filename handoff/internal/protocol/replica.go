@@ -189,7 +189,7 @@ func (r *Replica) become(q Role) {
 
 	if q == Idle || q == Owner {
 		r.replacement = replacement{}
-		r.passive.unchecked = false
+		r.passive.unchecked, r.passive.forgot = false, segue.Address{}
 	}
 
 	if q == Idle || q == Forwarding || r.role == Forwarding {
