@@ -97,3 +97,19 @@ func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
 		})
 	}
 }
+
+func TestExchangeCountsNoBytes(t *testing.T) {
+	in(t, false, func(w *world) {
+		w.tune = func(cfg *node.Config) { cfg.PassivateAfter = time.Hour } // a passive process forgets its size
+		a := w.Start(w.config("a", "1.0.0", node.Mirrors(1)))
+		w.depositAll(a, "first", 1)
+		w.Start(w.config("b", "2.0.0", node.Mirrors(1)))
+		w.Advance(10 * time.Second) // the shards get their mirrors
+		w.depositAll(a, "second", 2)
+
+		ro := w.startRollout("2.0.0")
+		if l := w.WaitRollout(ro.Revision).Ledger; l.Moved != jars || l.Bytes != 0 {
+			w.Errorf("the ledger is %+v, want %d processes and no bytes", l, jars)
+		}
+	})
+}

@@ -61,6 +61,7 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 		return
 	}
 
+	p.bytes = 0 // the pairing sent them
 	r.send(frame.Frame{Kind: frame.KindSwapBack, Process: p.addr, Ver: p.ver, Idle: r.idleAtCutover(p)}, out)
 	r.delegate(p, out)
 }
