@@ -42,7 +42,8 @@ func TestSourceReadsFewLargeStatesAhead(t *testing.T) {
 			w.Errorf("the source has read %d of %d processes, want some and at most half", got, count)
 		}
 
-		if ro = w.WaitRollout(ro.Revision); ro.Ledger.Moved != count {
+		ro = w.WaitRollout(ro.Revision)
+		if ro.Ledger.Moved != count {
 			w.Errorf("ledger = %+v, want %d moved", ro.Ledger, count)
 		}
 	})
@@ -67,7 +68,8 @@ func TestFullSourceDelaysItsReadsButMoves(t *testing.T) {
 			w.Errorf("ledger = %+v, %v, want shards that wait for memory", now.Ledger, err)
 		}
 
-		if ro = w.WaitRollout(ro.Revision); ro.Ledger.Moved != jars {
+		ro = w.WaitRollout(ro.Revision)
+		if ro.Ledger.Moved != jars {
 			w.Errorf("ledger = %+v, want %d moved", ro.Ledger, jars)
 		}
 	})
