@@ -10,14 +10,15 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 // startWithDamagedMirror makes two deposits, and damages the passive copy of the first jar on the mirror.
-func (w *world) startWithDamagedMirror() (owner, mirror *seguetest.Node) {
+func (w *world) startWithDamagedMirror(release string) (owner, mirror *seguetest.Node) {
 	a := w.Start(w.config("a", "1.0.0", node.Mirrors(1)))
 	w.depositAll(a, "first", 1)
 
-	b := w.Start(w.config("b", "2.0.0", node.Mirrors(1)))
+	b := w.Start(w.config("b", release, node.Mirrors(1)))
 	w.awaitPassive(b, jars)
 	w.depositAll(a, "second", 2) // a pairing checks the states that it sends in blocks, but updates stay unchecked
 	w.awaitPassive(b, jars)
@@ -32,7 +33,7 @@ func (w *world) startWithDamagedMirror() (owner, mirror *seguetest.Node) {
 
 func TestExchangeWithADamagedMirror(t *testing.T) {
 	in(t, false, func(w *world) {
-		a, b := w.startWithDamagedMirror()
+		a, b := w.startWithDamagedMirror("2.0.0")
 
 		ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
 		w.check(err)
@@ -74,7 +75,7 @@ func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
 	for name, updates := range map[string]int{"exchanged at once": 1, "replaced at the next write": 2} {
 		t.Run(name, func(t *testing.T) {
 			in(t, false, func(w *world) {
-				a, b := w.startWithDamagedMirror()
+				a, b := w.startWithDamagedMirror("2.0.0")
 
 				for i := range updates {
 					_, err := node.CallOnce[contents](w.Context(), a.Node, fmt.Sprint("update", i), jar(0), deposit{N: 1})
@@ -96,6 +97,22 @@ func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestExchangeWaitsForUnreadRequestIDs(t *testing.T) {
+	in(t, false, func(w *world) {
+		a, b := w.startWithDamagedMirror("1.1.0") // without a conversion, which would have every process checked
+		w.disk("b").Inject(memstore.Faults{Read: errors.New("input/output error")})
+
+		_, err := node.CallOnce[contents](w.Context(), a.Node, "update", jar(0), deposit{N: 1})
+		w.check(err)
+		w.Advance(2 * time.Second)
+		w.disk("b").Inject(memstore.Faults{})
+
+		w.startRollout("1.1.0")
+		w.Advance(10 * time.Second)
+		w.depositAll(b, "first", 1)
+	})
 }
 
 func TestExchangeCountsNoBytes(t *testing.T) {

@@ -195,9 +195,10 @@ func (r *Replica) fetch(p *process) {
 }
 
 // needsCheck reports whether an exchange must fetch and activate a passive process before it accepts it. Otherwise a
-// process that this release rejects would leave the only release that can run it.
+// process that this release rejects would leave the only release that can run it. An updated process is
+// still passive while its reply table is being read, and that table may be damaged.
 func (r *Replica) needsCheck(p *process) bool {
-	return r.passive.unchecked && p.disk&passive != 0 && p.exists && !p.nacked
+	return (r.passive.unchecked || p.stored != nil) && p.disk&passive != 0 && p.exists && !p.nacked
 }
 
 // checking reports whether p is cut over and still waits for that check.
