@@ -6,11 +6,16 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
+
+// repeatProfileAfter is the time after a failed report at which a node sends its profile once more. The failed report
+// may have reached the leader after the next one.
+const repeatProfileAfter = 10 * time.Second
 
 // profileBody is the request of opProfile.
 type profileBody struct {
@@ -28,6 +33,7 @@ type profileReceipt struct {
 // profiles holds the profiles that members reported to this node as their leader.
 type profiles struct {
 	sent     profileReceipt // owned by the goroutine that renews the lease
+	repeatAt time.Time      // zero unless a report has failed; owned likewise
 	unproven atomic.Bool    // see [Cluster.ReportedUnproven]
 
 	mu       sync.Mutex // guards the field below
@@ -46,10 +52,16 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 	// ReportedUnproven that the leader may still get the old one.
 	c.profiles.unproven.Store(true)
 
+	if at := c.profiles.repeatAt; !at.IsZero() && time.Now().After(at) {
+		c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Time{}
+	}
+
 	receipt := profileReceipt{leader: leader, term: c.raft.Term(), profile: c.cfg.Profile()}
 	if receipt != c.profiles.sent {
 		err := c.ask(ctx, leader, opProfile, &profileBody{Inc: c.Inc(), Profile: receipt.profile}, nil)
 		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader running Segue 0.1.0 does not use profiles
+			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // it may have arrived
+
 			return err
 		}
 	}
