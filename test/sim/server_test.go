@@ -2,7 +2,9 @@ package sim_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -166,13 +168,13 @@ func (s *server) durable() bool {
 }
 
 // leave stops the node as SIGTERM does and waits for its exit. The next start has an empty disk, because the cluster
-// forgets nodes that have left.
+// forgets nodes that have left. A node that failed to leave keeps its disk if it has checkpointed its shards there.
 func (s *server) leave() {
 	if r := s.current(); r != nil {
 		r.Terminate()
-		r.Wait()
+		checkpointed := strings.Contains(fmt.Sprint(r.Wait()), "shards are checkpointed")
 
-		if s.w.plan.durable && s.store == nil {
+		if s.w.plan.durable && s.store == nil && !checkpointed {
 			dir := s.w.disk()
 			s.mu.Lock()
 			s.dir = dir
