@@ -42,6 +42,8 @@ type source struct {
 
 	rescued []segue.Address // processes whose stuck turn was abandoned in this session; see [Replica.pausedAfterHang]
 
+	resetting segue.Address // an abandoned process whose cutover waits for the turn that resets it
+
 	copied    uint64               // bytes of the chunks that were sent
 	lastBlock uint32               // numbers the blocks
 	blocks    map[uint32]sentBlock // sent blocks whose cutover the target has not acknowledged yet

@@ -110,7 +110,14 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	}
 
 	r.unlist(p, out)
-	r.resume(p, at, out)
+
+	// If the process moved before its reset, the new owner would record a loss.
+	if lost && t.Discard && p.wantCutover && r.role == Flipping && r.source.resetting == (segue.Address{}) {
+		r.source.resetting = p.addr
+		r.start(p, at, out)
+	} else {
+		r.resume(p, at, out)
+	}
 
 	return lost
 }

@@ -92,7 +92,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 func (r *Replica) mayStart(p *process, at Moment) bool {
 	switch p.mode {
 	case Local:
-		swapping := r.role == Flipping && (p.wantCutover || r.pausedAfterHang(p))
+		swapping := r.role == Flipping && (p.wantCutover || r.pausedAfterHang(p)) && p.addr != r.source.resetting
 
 		unrecorded := len(r.losses.unrecorded) > 0 && r.losses.holdBack(p)
 
@@ -234,6 +234,10 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 
 	if p.wantCutover && p.turn == 0 {
 		p.wantCutover = false
+
+		if p.addr == r.source.resetting {
+			r.source.resetting = segue.Address{}
+		}
 
 		// Refuse expired requests now. A forwarded request carries only its original timeout, so the target would
 		// run them.
