@@ -3,6 +3,7 @@ package service_test
 import (
 	"context"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +14,12 @@ import (
 )
 
 // A reset first abandons the hung turn. From a distant node, its second step arrives after the shard could have moved.
-func TestLateResetOfAHungProcessRecordsNoLoss(t *testing.T) {
+func TestLateResetOfAHungProcessRecordsNoLoss(t *testing.T) { resetFromAfar(t, false) }
+
+func TestInterruptedResetLetsTheShardMove(t *testing.T) { resetFromAfar(t, true) }
+
+func resetFromAfar(t *testing.T, interrupted bool) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})
 		start := func(cfg node.Config) *testcluster.Node {
@@ -47,8 +53,8 @@ func TestLateResetOfAHungProcessRecordsNoLoss(t *testing.T) {
 		distant := start(node.Config{})
 		far := netip.MustParseAddrPort(distant.Addrs().Gossip).Addr()
 
-		c.Network().Delay(func(from, _ netip.Addr) time.Duration {
-			if from == far {
+		c.Network().Delay(func(from, to netip.Addr) time.Duration {
+			if from == far || (interrupted && to == far) {
 				return 300 * time.Millisecond
 			}
 
@@ -58,6 +64,23 @@ func TestLateResetOfAHungProcessRecordsNoLoss(t *testing.T) {
 		_, err = old.Admin().Drain(t.Context(), old.Name().String())
 		fleettest.Must(t, err)
 		c.Advance(12 * time.Second)
+
+		if interrupted {
+			var resetting sync.WaitGroup
+
+			resetting.Go(func() { _, _ = distant.Admin().ResetProcess(t.Context(), "c/hung") })
+			c.AwaitWithin(10*time.Second, "the turn is abandoned", func() bool { return old.Log.Has("abandoned a stuck handler") })
+			c.Kill(distant)
+			c.AwaitWithin(20*time.Second, "the new owner records the loss", func() bool {
+				losses, err := old.Admin().Losses(t.Context())
+
+				return err == nil && len(losses) == 1
+			})
+			c.Kill(c.Nodes()...) // a stop would report the loss
+			resetting.Wait()
+
+			return
+		}
 
 		_, err = distant.Admin().ResetProcess(t.Context(), "c/hung")
 		fleettest.Must(t, err)

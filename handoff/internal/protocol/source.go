@@ -42,7 +42,8 @@ type source struct {
 
 	rescued []segue.Address // processes whose stuck turn was abandoned in this session; see [Replica.pausedAfterHang]
 
-	resetting segue.Address // an abandoned process whose cutover waits for the turn that resets it
+	resetting []segue.Address // abandoned processes that may run one more turn, normally their reset, before their cutover
+	resetBy   int64           // when they stop waiting for it
 
 	copied    uint64               // bytes of the chunks that were sent
 	lastBlock uint32               // numbers the blocks

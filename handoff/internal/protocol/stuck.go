@@ -10,6 +10,9 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
+// resetWait is how long the cutover of an abandoned process waits for the operator's reset.
+const resetWait = 5 * time.Second
+
 // A StuckTurn is a long-running turn that keeps a process from leaving its owner.
 type StuckTurn struct {
 	Process segue.Address
@@ -112,14 +115,34 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	r.unlist(p, out)
 
 	// If the process moved before its reset, the new owner would record a loss.
-	if lost && t.Discard && p.wantCutover && r.role == Flipping && r.source.resetting == (segue.Address{}) {
-		r.source.resetting = p.addr
+	if lost && t.Discard && p.wantCutover && r.role == Flipping && !r.swaps() && !r.session.Pair {
+		r.source.resetting = append(slices.Clip(r.source.resetting), p.addr)
+		r.source.resetBy = at.Now + int64(resetWait)
 		r.start(p, at, out)
 	} else {
 		r.resume(p, at, out)
 	}
 
 	return lost
+}
+
+func (r *Replica) awaitsReset(p *process) bool { return slices.Contains(r.source.resetting, p.addr) }
+
+// ResetOverdue reports whether a cutover has waited too long for a reset, whose caller may have left.
+func ResetOverdue(r *Replica, now int64) bool {
+	return len(r.source.resetting) > 0 && now >= r.source.resetBy
+}
+
+// SkipResets starts the cutovers that wait for a reset. The new owner records those processes as lost.
+func SkipResets(r *Replica, at Moment, out *Effects) {
+	waiting := r.source.resetting
+	r.source.resetting = nil
+
+	for _, addr := range waiting {
+		if p := r.procs[addr]; p != nil {
+			r.resume(p, at, out)
+		}
+	}
 }
 
 // pausedAfterHang reports whether p must run no turns until it has been sent, because this session has abandoned
