@@ -14,6 +14,7 @@ import (
 )
 
 // A reset first abandons the hung turn. From a distant node, its second step arrives after the shard could have moved.
+// The shard is empty by then, and each retry takes longer than the interval between its owner's reports.
 func TestLateResetOfAHungProcessRecordsNoLoss(t *testing.T) { resetFromAfar(t, false) }
 
 func TestInterruptedResetLetsTheShardMove(t *testing.T) { resetFromAfar(t, true) }
@@ -54,7 +55,7 @@ func resetFromAfar(t *testing.T, interrupted bool) {
 		far := netip.MustParseAddrPort(distant.Addrs().Gossip).Addr()
 
 		c.Network().Delay(func(from, to netip.Addr) time.Duration {
-			if from == far || (interrupted && to == far) {
+			if from == far || to == far {
 				return 300 * time.Millisecond
 			}
 

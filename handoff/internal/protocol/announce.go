@@ -6,6 +6,16 @@ import "github.com/segue-cluster/segue"
 // loss of processes created since would go unreported. An owner that has reported 0 therefore announces its next
 // process, and creates it only once Raft has the entry. See docs/internals/failures.md.
 
+// A distant caller's retry may always arrive after the next report has voided the announcement. After
+// missedAnnouncements in a row, the owner therefore counts the expected process in up to expectedReports reports.
+const (
+	missedAnnouncements = 3
+	expectedReports     = 10
+)
+
+// An expectation tracks the announcements that no request has used.
+type expectation struct{ missed, reports int }
+
 // Report returns the process count that this node reports to the leader, including processes that are being
 // created. After it has returned 0, the next process is announced.
 func (r *Replica) Report() int {
@@ -15,6 +25,12 @@ func (r *Replica) Report() int {
 		if p.mode == None || (!p.exists && p.idle()) {
 			n--
 		}
+	}
+
+	if n == 0 && r.inUse && r.expected.reports > 0 {
+		r.expected.reports--
+
+		return 1
 	}
 
 	if n == 0 {
@@ -28,6 +44,8 @@ func (r *Replica) Report() int {
 // refuses c, whose caller retries.
 func (r *Replica) announced(c *call, out *Effects) bool {
 	if !r.cfg.Announces || r.inUse || !r.owner() {
+		r.expected = expectation{}
+
 		return true
 	}
 
@@ -46,5 +64,13 @@ func (r *Replica) announced(c *call, out *Effects) bool {
 func (r *Replica) Announced(turn uint64, done bool) {
 	if r.announcing == turn { // otherwise Report has returned 0 meanwhile, which voids this announcement
 		r.inUse, r.announcing = done, 0
+
+		if done {
+			r.expected.missed++
+		}
+	}
+
+	if r.expected.missed == missedAnnouncements {
+		r.expected = expectation{reports: expectedReports}
 	}
 }

@@ -135,6 +135,7 @@ type Replica struct {
 	confirmsLosses bool   // see [ConfirmLosses]
 	inUse          bool   // owner: the cluster knows that the shard has processes
 	announcing     uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
+	expected       expectation
 
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
 	remembersMessages bool  // reply tables still held IDs of messages between processes after the last [Replica.Sweep]
