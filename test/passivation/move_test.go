@@ -22,10 +22,7 @@ import (
 func (w *world) move(release string) admin.Rollout {
 	w.Helper()
 
-	ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: release, Stages: []int{100}})
-	w.check(err)
-
-	ro = w.WaitRollout(ro.Revision)
+	ro := w.WaitRollout(w.startRollout(release).Revision)
 	if ro.Ledger.Moved != jars {
 		w.Fatalf("rollout = %+v, want %d moved processes", ro, jars)
 	}

@@ -27,7 +27,7 @@ type slowRead struct{ slog.Handler }
 
 func (h slowRead) Handle(ctx context.Context, r slog.Record) error {
 	if r.Message == "reading an earlier checkpoint" {
-		time.Sleep(slowReadTime)
+		time.Sleep(slowReadTime) // in simulated time
 	}
 
 	return h.Handler.Handle(ctx, r)
