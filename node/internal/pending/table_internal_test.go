@@ -3,6 +3,7 @@ package pending
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -71,49 +72,50 @@ func TestTickets(t *testing.T) {
 func TestWaiters(t *testing.T) {
 	t.Parallel()
 
-	all := NewTable()
-	ended, end := context.WithCancel(t.Context())
-	t.Cleanup(end)
-
 	for _, tt := range []struct {
 		name   string
-		ctx    context.Context
+		cancel bool // whether the context ends during the first wait
 		most   time.Duration
 		answer time.Duration // after which it comes, 0 for never
 		want   bool
 	}{
-		{"at once", t.Context(), time.Hour, time.Nanosecond, true},
-		{"after a while", t.Context(), time.Hour, 10 * scanInterval, true},
-		{"in a short time", t.Context(), 2 * scanInterval, time.Nanosecond, true},
-		{"too late", t.Context(), 4 * scanInterval, 0, false},
-		{"much too late", t.Context(), time.Nanosecond, 0, false},
-		{"given up", ended, time.Hour, 0, false},
+		{"at once", false, time.Hour, time.Nanosecond, true},
+		{"after a while", false, time.Hour, 10 * scanInterval, true},
+		{"in a short time", false, 2 * scanInterval, time.Nanosecond, true},
+		{"too late", false, 4 * scanInterval, 0, false},
+		{"much too late", false, time.Nanosecond, 0, false},
+		{"given up", true, time.Hour, 0, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 
-			w := NewWaiter()
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
 
-			for range 3 { // a waiter is used again
-				id := all.Add(1, &w, nil)
+				all, w := NewTable(), NewWaiter()
 
-				switch {
-				case tt.answer > 0:
-					time.AfterFunc(tt.answer, func() {
-						all.Complete(&handoff.Effect{Kind: handoff.EffectRedirect, Ticket: id}, &handoff.View{}, nil)
-					})
-				case tt.ctx == ended:
-					time.AfterFunc(3*scanInterval, end)
+				for range 3 { // a waiter is used again
+					id := all.Add(1, &w, nil)
+
+					switch {
+					case tt.answer > 0:
+						time.AfterFunc(tt.answer, func() {
+							all.Complete(&handoff.Effect{Kind: handoff.EffectRedirect, Ticket: id}, &handoff.View{}, nil)
+						})
+					case tt.cancel:
+						time.AfterFunc(3*scanInterval, cancel)
+					}
+
+					if got := all.Wait(ctx, id, &w, tt.most, time.Now().Add(tt.most)); got != tt.want || got != w.Outcome.Redirect {
+						t.Errorf("wait = %v with the outcome %+v, want %v", got, w.Outcome, tt.want)
+					}
 				}
 
-				if got := all.Wait(tt.ctx, id, &w, tt.most, time.Now().Add(tt.most)); got != tt.want || got != w.Outcome.Redirect {
-					t.Errorf("wait = %v with the outcome %+v, want %v", got, w.Outcome, tt.want)
+				if len(w.signal) != 0 {
+					t.Error("a signal is left for the next wait")
 				}
-			}
-
-			if len(w.signal) != 0 {
-				t.Error("something is left for the next who waits")
-			}
+			})
 		})
 	}
 }
