@@ -1,12 +1,12 @@
 package node_test
 
 import (
-	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	freeports "github.com/segue-cluster/segue/internal/ports"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -15,13 +15,12 @@ import (
 func freePort(t *testing.T) string {
 	t.Helper()
 
-	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	addrs, err := freeports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
 
-	return ln.Addr().String()
+	return addrs[0]
 }
 
 // A second node with the same settings joins the first one, takes its HTTP

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/ports"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -58,13 +59,12 @@ func start(ctx context.Context, t *testing.T, cookie, release string, args ...st
 func free(t *testing.T) string {
 	t.Helper()
 
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	addrs, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
 
-	return l.Addr().String()
+	return addrs[0]
 }
 
 // A client sends inline commands, as typed in telnet.

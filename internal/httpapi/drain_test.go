@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/ports"
 )
 
 // Clients send requests on new and reused connections while servers stop. Every client that connects gets a
@@ -45,8 +46,13 @@ func dropsNothing(t *testing.T, server, client *tls.Config) {
 		clients = 8
 	)
 
-	for i := range servers {
-		ln, err := httpapi.Listen(t.Context(), "127.0.0.1:0")
+	addrs, err := ports.Free(servers) // clients dial a port after it is closed, so no other test may take it
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for i, addr := range addrs {
+		ln, err := httpapi.Listen(t.Context(), addr)
 		if err != nil {
 			t.Fatal(err)
 		}
