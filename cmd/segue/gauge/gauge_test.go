@@ -2,6 +2,7 @@ package gauge_test
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,7 +14,9 @@ import (
 func TestLoad(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	const requests = 400
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
 	var made, early atomic.Int64
@@ -23,8 +26,11 @@ func TestLoad(t *testing.T) {
 			early.Add(1)
 		}
 
-		if made.Add(1) == 1 {
+		switch made.Add(1) {
+		case 1:
 			<-ctx.Done()
+		case requests:
+			cancel()
 		}
 	}}
 
@@ -32,7 +38,11 @@ func TestLoad(t *testing.T) {
 	sent, late := load.Run(ctx)
 	most := uint64(time.Since(began).Seconds()*2000) + 1
 
-	if sent < 20 || sent > most || late.Count() == 0 {
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		t.Errorf("fewer than %d requests were made while the first one hung: %v", requests, ctx.Err())
+	}
+
+	if sent < requests || sent > most || late.Count() == 0 {
 		t.Errorf("%d requests of at most %d were sent, %d of them measured", sent, most, late.Count())
 	}
 
@@ -79,13 +89,32 @@ func TestLoadIsOpen(t *testing.T) {
 	}
 }
 
+// A countdown is a context that ends after a number of calls of Done, however long they take.
+type countdown struct {
+	context.Context
+
+	cancel context.CancelFunc
+	left   atomic.Int64
+}
+
+func (c *countdown) Done() <-chan struct{} {
+	if c.left.Add(-1) < 0 {
+		c.cancel()
+	}
+
+	return c.Context.Done()
+}
+
 func TestHiccups(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	if late := gauge.Hiccups(ctx); late.Count() == 0 || late.Max() <= 0 {
+	limited := &countdown{Context: ctx, cancel: cancel}
+	limited.left.Store(50)
+
+	if late := gauge.Hiccups(limited); late.Count() == 0 || late.Max() <= 0 {
 		t.Errorf("%d timers, late by at most %v", late.Count(), late.Max())
 	}
 }
