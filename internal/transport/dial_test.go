@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
@@ -54,7 +54,7 @@ func TestOwnIntroductionIsChecked(t *testing.T) {
 
 func TestDialFailures(t *testing.T) {
 	keys := cluster(t)
-	a := start(t, keys, nodeA)
+	a := start(t, keys, nodeA, reservedPort(t))
 	b := dialer(t, keys, nodeB, a.Addr())
 
 	if err := b.call(t, nodeB); !errors.Is(err, identity.ErrWrongNode) ||
@@ -84,60 +84,33 @@ func TestDialFailures(t *testing.T) {
 
 // A peer that takes the connection and then says nothing.
 func TestDialDoesNotWaitForEver(t *testing.T) {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
 
-	taken := make(chan net.Conn, 10)
+		l, err := network.Host("10.0.0.1").Listen(":7947") // connections wait in its backlog
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
 
-	var wg sync.WaitGroup
+		keys := cluster(t)
+		hasty := dialer(t, keys, nodeB, l.Addr(), on(network.Host("10.0.0.2")),
+			func(c *transport.Config) { c.HandshakeTimeout = 50 * time.Millisecond })
 
-	wg.Go(func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
+		if err := hasty.call(t, nodeA); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no response within 50ms") {
+			t.Errorf("Dial of a silent peer = %v, want %v within the limit", err, context.DeadlineExceeded)
+		}
 
-			taken <- c
+		patient := dialer(t, keys, nodeB, l.Addr(), on(network.Host("10.0.0.3")))
+		why := errors.New("the caller gave up")
+
+		ctx, cancel := context.WithCancelCause(t.Context())
+		began := time.Now()
+
+		time.AfterFunc(time.Second, func() { cancel(why) })
+
+		if _, err := patient.Dial(ctx, nodeA, transport.RPC); !errors.Is(err, why) || time.Since(began) != time.Second {
+			t.Errorf("Dial whose context ends after 1s = %v after %v, want its cause at once", err, time.Since(began))
 		}
 	})
-
-	defer func() {
-		_ = l.Close()
-
-		wg.Wait()
-		close(taken)
-
-		for c := range taken {
-			_ = c.Close()
-		}
-	}()
-
-	keys := cluster(t)
-	hasty := dialer(t, keys, nodeB, l.Addr(), func(c *transport.Config) { c.HandshakeTimeout = 50 * time.Millisecond })
-
-	if err := hasty.call(t, nodeA); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no response within 50ms") {
-		t.Errorf("Dial of a silent peer = %v, want %v within the limit", err, context.DeadlineExceeded)
-	}
-
-	patient := dialer(t, keys, nodeB, l.Addr())
-	why := errors.New("the caller gave up")
-
-	ctx, cancel := context.WithCancelCause(t.Context())
-
-	wg.Go(func() {
-		first := <-taken // the connection of the dialer with the short timeout
-		second := <-taken
-
-		cancel(why)
-
-		_, _ = first.Close(), second.Close()
-	})
-
-	if _, err := patient.Dial(ctx, nodeA, transport.RPC); !errors.Is(err, why) {
-		t.Errorf("Dial whose context ends = %v, want its cause", err)
-	}
 }

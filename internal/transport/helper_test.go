@@ -13,6 +13,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/ports"
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
@@ -45,6 +47,23 @@ type peer struct {
 
 // An option changes the configuration of a peer.
 type option func(*transport.Config)
+
+// on puts a peer on a simulated host.
+func on(host *memnet.Host) option {
+	return func(c *transport.Config) { c.Network, c.Bind = host, host.IP()+":7947" }
+}
+
+// reservedPort binds a peer to a port that no other test takes after the peer has closed it.
+func reservedPort(tb testing.TB) option {
+	tb.Helper()
+
+	addrs, err := ports.Free(1)
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	return func(c *transport.Config) { c.Bind = addrs[0] }
+}
 
 // cluster makes the keys of a new cookie.
 func cluster(tb testing.TB) *identity.Keys {
@@ -221,6 +240,20 @@ func receive[T any](t *testing.T, from <-chan T, what string) T {
 	}
 
 	panic("unreachable")
+}
+
+// rawDialFrom connects a simulated host to p without TLS.
+func rawDialFrom(t *testing.T, host *memnet.Host, p *peer) net.Conn {
+	t.Helper()
+
+	c, err := host.Dial(t.Context(), p.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() { _ = c.Close() })
+
+	return c
 }
 
 // rawDial connects to p without TLS.

@@ -5,8 +5,10 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
@@ -66,45 +68,44 @@ func TestRateLimit(t *testing.T) {
 
 	t.Parallel()
 
-	keys := cluster(t)
-	a := start(t, keys, nodeA, func(c *transport.Config) { c.HandshakeTimeout = soon })
-	began := time.Now()
+	synctest.Test(t, func(t *testing.T) {
+		keys, network := cluster(t), memnet.New()
+		a := start(t, keys, nodeA, on(network.Host("10.0.0.1")))
+		host := network.Host("10.0.0.2")
 
-	for range silentPeers {
-		if c, err := new(net.Dialer).DialContext(t.Context(), "tcp", a.Addr().String()); err == nil { // an error means an immediate reset
-			t.Cleanup(func() { _ = c.Close() })
-		}
-	}
-
-	more := int(10*time.Since(began).Seconds()) + 1 // tokens refilled meanwhile
-	for range silentPeers - burst - more {
-		if got := a.refused(t); got.reason != transport.RateLimited {
-			t.Errorf("a stranger was refused as %q (%v), want %q", got.reason, got.err, transport.RateLimited)
-		}
-	}
-
-	b := dialer(t, keys, nodeB, a.Addr())
-
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-
-	for deadline := time.Now().Add(soon); ; <-tick.C {
-		err := b.call(t, nodeA)
-		if err == nil {
-			break
+		for range silentPeers {
+			rawDialFrom(t, host, a)
+			synctest.Wait() // keeps the listener's backlog from overflowing
 		}
 
-		if time.Now().After(deadline) {
+		for range silentPeers - burst {
+			if got := a.refused(t); got.reason != transport.RateLimited {
+				t.Errorf("a stranger was refused as %q (%v), want %q", got.reason, got.err, transport.RateLimited)
+			}
+		}
+
+		if got := a.Stats().Strangers; got != burst {
+			t.Errorf("%d unauthenticated connections are open, want %d", got, burst)
+		}
+
+		b := dialer(t, keys, nodeB, a.Addr(), on(host))
+		if err := b.call(t, nodeA); err == nil {
+			t.Error("a node connected from an address that has no tokens left")
+		}
+
+		time.Sleep(time.Second / 10) // refills one token
+
+		if err := b.call(t, nodeA); err != nil {
 			t.Fatalf("a node from the address of strangers: %v", err)
 		}
-	}
 
-	// Now the address is known: it is not limited any more.
-	for range 60 {
-		if err := b.call(t, nodeA); err != nil {
-			t.Fatalf("a node whose address is known: %v", err)
+		// Now the address is known: it is not limited any more.
+		for range 60 {
+			if err := b.call(t, nodeA); err != nil {
+				t.Fatalf("a node whose address is known: %v", err)
+			}
 		}
-	}
+	})
 }
 
 func isTimeout(err error) bool {

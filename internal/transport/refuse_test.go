@@ -8,10 +8,12 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -280,35 +282,38 @@ func TestStrangers(t *testing.T) {
 func TestSlowStrangers(t *testing.T) {
 	t.Parallel()
 
-	keys := cluster(t)
-	a := start(t, keys, nodeA, func(c *transport.Config) { c.HandshakeTimeout = time.Second })
+	synctest.Test(t, func(t *testing.T) {
+		keys, network := cluster(t), memnet.New()
+		a := start(t, keys, nodeA, on(network.Host("10.0.0.1")), func(c *transport.Config) { c.HandshakeTimeout = time.Second })
+		host := network.Host("10.0.0.2")
 
-	for _, text := range []string{"", "\x16", "\x16\x03\x01\x00\x80\x01"} {
-		if _, err := io.WriteString(rawDial(t, a), text); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	for _, text := range []string{"", "SG", "SG\x01\x01\x00\x00\x00\x00\x00\x00\x00\x40"} {
-		c := tls.Client(rawDial(t, a), identityOf(t, keys, nodeB).Client(nodeA, transport.RPC))
-		if err := c.HandshakeContext(t.Context()); err != nil {
-			t.Fatal(err)
+		for _, text := range []string{"", "\x16", "\x16\x03\x01\x00\x80\x01"} {
+			if _, err := io.WriteString(rawDialFrom(t, host, a), text); err != nil {
+				t.Fatal(err)
+			}
 		}
 
-		if _, err := io.WriteString(c, text); err != nil {
-			t.Fatal(err)
-		}
-	}
+		for _, text := range []string{"", "SG", "SG\x01\x01\x00\x00\x00\x00\x00\x00\x00\x40"} {
+			c := tls.Client(rawDialFrom(t, host, a), identityOf(t, keys, nodeB).Client(nodeA, transport.RPC))
+			if err := c.HandshakeContext(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 
-	for range 6 {
-		if got := a.refused(t); got.reason != transport.Timeout {
-			t.Errorf("a stranger that stops is counted as %q (%v), want %q", got.reason, got.err, transport.Timeout)
+			if _, err := io.WriteString(c, text); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
 
-	if got := a.Stats().Strangers; got != 0 {
-		t.Errorf("%d strangers are left, want none", got)
-	}
+		for range 6 {
+			if got := a.refused(t); got.reason != transport.Timeout {
+				t.Errorf("a stranger that stops is counted as %q (%v), want %q", got.reason, got.err, transport.Timeout)
+			}
+		}
+
+		if got := a.Stats().Strangers; got != 0 {
+			t.Errorf("%d strangers are left, want none", got)
+		}
+	})
 }
 
 // An introduction that cannot be read is answered: it may come from a release

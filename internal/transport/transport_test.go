@@ -292,7 +292,7 @@ func TestRunEndsEverything(t *testing.T) {
 }
 
 func TestCloseWithoutRun(t *testing.T) {
-	a := build(t, configOf(t, cluster(t), nodeA))
+	a := build(t, configOf(t, cluster(t), nodeA), reservedPort(t))
 
 	l, err := a.Listen(transport.RPC)
 	if err != nil {
