@@ -45,10 +45,14 @@ func TestNotify(t *testing.T) {
 		}
 	}
 
-	c := newLoopbackNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
-	n := c.Launch(node.Config{Kinds: []node.Kind{counterKind()}, NotifySocket: socket})
+	c, seed := newLoopbackNodes(t), freePort(t)
+	n := c.Launch(node.Config{Kinds: []node.Kind{counterKind()}, Join: []string{seed}, NotifySocket: socket})
 
-	hears("STATUS=the node has not joined a cluster yet", "EXTEND_TIMEOUT_USEC=15000000", "READY=1", "STATUS=serves ")
+	// The node cannot join until its seed runs, so it cannot skip this status.
+	hears("STATUS=the node has not joined a cluster yet", "EXTEND_TIMEOUT_USEC=15000000")
+
+	c.Launch(node.Config{Kinds: []node.Kind{counterKind()}, Join: []string{}, Bind: seed})
+	hears("READY=1", "STATUS=serves ")
 
 	c.MustStop(n)
 
