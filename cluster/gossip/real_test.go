@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/ports"
 )
 
 // loopback is the configuration of node i on loopback.
@@ -40,7 +41,8 @@ func stopAll(t *testing.T, c *cluster, before goleak.Option) {
 		}
 	}
 
-	deadline := time.Now().Add(gossip.FastTiming().Linger())
+	// The tests in simulated time check that the goroutines end within Timing.Linger.
+	deadline := time.Now().Add(converge)
 	for goleak.Find(before) != nil && time.Now().Before(deadline) { // Find itself waits a little
 		continue
 	}
@@ -119,7 +121,9 @@ func TestWrongCookieIsRefused(t *testing.T) {
 func TestStrangersAreRefused(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	c := &cluster{t: t}
-	first := c.start(loopback(1))
+	cfg := loopback(1)
+	cfg.Timing.StreamTimeout = time.Hour // silent streams stay open until the test closes them
+	first := c.start(cfg)
 	addr := first.Addr().String()
 
 	var d net.Dialer
@@ -169,7 +173,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		return s.Plain >= 2 && s.Label == 0 && s.Garbage >= 2 && s.Cookie >= 1
 	})
 
-	// Streams that send nothing fill the places, for StreamTimeout.
+	// Streams that send nothing fill all slots.
 	var silent []net.Conn
 
 	for range gossip.MaxStreams + 20 {
@@ -199,21 +203,26 @@ func until(t *testing.T, what string, ok func() bool) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 
-	for deadline := time.Now().Add(10 * time.Second); !ok(); <-tick.C {
+	for deadline := time.Now().Add(converge); !ok(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within 10s: %s", what)
+			t.Fatalf("not within %v: %s", converge, what)
 		}
 	}
 }
 
 func TestPortConflict(t *testing.T) {
-	first, err := gossip.New(loopback(1))
+	addrs, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	cfg := loopback(2)
-	cfg.Bind = first.Addr().String()
+	cfg := loopback(1)
+	cfg.Bind = addrs[0]
+
+	first, err := gossip.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
 
 	if _, err := gossip.New(cfg); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), cfg.Bind) ||
 		!strings.Contains(err.Error(), "the port is in use") {
