@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/doctor"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/httpapi"
@@ -135,6 +137,16 @@ func testNode(ctx context.Context, t *testing.T) (environ map[string]string, coo
 	if _, err := node.Call[note](ctx, n.Node, "note/1", note{"secret payload"}); err != nil {
 		t.Fatal(err)
 	}
+
+	// A reply shows only that one shard is served. The others may still be unowned or opening.
+	c.Eventually(func() error {
+		s, err := n.Admin().Status(ctx)
+		if err == nil && (s.Health != admin.Healthy || s.Shards.Owned != s.Shards.Total) {
+			err = fmt.Errorf("the cluster is %s, with shards %+v: %q", s.Health, s.Shards, s.Reasons)
+		}
+
+		return err
+	})
 
 	return map[string]string{"SEGUE_ADDR": n.Addrs().Admin, "SEGUE_TOKEN": "secret token"}, strings.TrimSpace(string(b))
 }
