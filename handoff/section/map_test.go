@@ -266,6 +266,11 @@ func TestTakeFewOfMany(t *testing.T) { // not parallel: it counts the whole prog
 	l.Follow(&s, false)
 	s.Lines.Set(7, 8)
 
+	// The runtime allocates when it starts a thread for an idle processor, so leave none idle.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	runtime.GC() // keeps a collection out of the measurement
+
 	var before, after runtime.MemStats
 
 	runtime.ReadMemStats(&before)

@@ -72,6 +72,11 @@ func TestKeepManyChangeFew(t *testing.T) { // not parallel: it counts the whole 
 	l := section.LayoutOf(reflect.TypeOf(s))
 	l.Follow(&s, false)
 
+	// The runtime allocates when it starts a thread for an idle processor, so leave none idle.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	runtime.GC() // keeps a collection out of the measurement
+
 	var before, after runtime.MemStats
 
 	runtime.ReadMemStats(&before)

@@ -12,6 +12,9 @@ import (
 func TestAllocationsOfMoves(t *testing.T) { // not parallel: it counts what all of the program allocates
 	const n, mostAllocations, mostBytes = 4000, 14, 3200
 
+	// Each processor fills its own pools, so the totals grow with the number of processors.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
 	p := newPlane(t, 2, rowKind(func(int) int { return 1 << 10 }))
 	for i := range n {
 		p.fill(i)
