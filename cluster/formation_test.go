@@ -181,6 +181,9 @@ func TestNodeOfAnOldVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bed := simulated(t)
 		r, old := bed.found(t, cluster.Config{Keys: keys(t)}), segue.NodeID{1}
+
+		synctest.Wait() // the founder writes entries of its own at the instant at which it gets its lease
+
 		before := r.Status().Applied
 
 		join, err := wire.Marshal(&ownership.Join{Node: old, Start: 1, Name: "test_0.9.0@old", Release: "0.9.0"})
