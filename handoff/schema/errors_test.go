@@ -21,6 +21,9 @@ type itemError struct{ item string }
 
 func (e *itemError) Error() string { return e.item }
 
+// oversized is too large to be encoded. It takes no memory while it is untouched, whereas an allocation may be cleared.
+var oversized [wire.MaxTransfer]byte
+
 func TestErrorsSayWhere(t *testing.T) {
 	old := schema.MustDefine[itemV1]("item", 1)
 	b := must[[]byte](t)(old.Encode(itemV1{Name: "tea"}))
@@ -50,8 +53,7 @@ func TestErrorsSayWhere(t *testing.T) {
 		},
 		{
 			"convert gives what cannot travel", convert(func(string) (string, error) {
-				// The pages are never touched, so they take no memory.
-				return unsafe.String(&make([]byte, wire.MaxTransfer)[0], wire.MaxTransfer), nil
+				return unsafe.String(&oversized[0], len(oversized)), nil
 			}),
 			schema.Error{Class: schema.ClassEncode, HopFrom: 1, HopTo: 2, Direction: schema.Up, Op: "convert Name from string to string", Path: "Name"},
 			"",
