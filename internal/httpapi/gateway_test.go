@@ -261,9 +261,11 @@ func TestCallTimeout(t *testing.T) {
 		}
 
 		e := &echo{}
+		began := time.Now()
+
 		request(httpapi.Gateway(e, httpapi.Options{Timeout: tt.option}), http.MethodPost, "/v1/call/a/b/c", "", headers...)
 
-		if e.within > tt.want || e.within < tt.want-time.Second {
+		if e.within > tt.want || e.within < tt.want-time.Since(began) {
 			t.Errorf("Timeout %s, header %q: the call had %s, want %s", tt.option, tt.header, e.within, tt.want)
 		}
 	}
