@@ -36,6 +36,7 @@ var formats = []format{
 	{"store.zip", 3, writeStore, opener(openStore).check},
 	{"checkpoint.zip", 3, writeCheckpoint, opener(openCheckpoint).check},
 	{"backup.segue", 3, writeBackup, opener(openBackup).check},
+	{"retained.zip", 5, writeRetained, checkRetained},
 	majorFile("major-store.zip", node.Config{Durability: node.DurabilitySync}),
 	majorFile("major-checkpoint.zip", node.Config{Checkpoint: true}),
 	majorFile("major-backup.segue", node.Config{}),
