@@ -14,6 +14,8 @@ UNOPTIMIZED := -N -l -dwarf=false
 LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The tests behind the tag "programs".
 PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference)$$
+# The packages with tests behind the tag "scenarios".
+SCENARIOS := ./test/... ./node ./node/internal/backup ./node/internal/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
 # The tests of "make explore", "make powerloss" and "make endurance".
 SEARCHES  ?= TestExploreLarge
 STORES    ?= Embedded|PostgreSQL
@@ -34,7 +36,7 @@ SIMULATION_ENV := env GOMAXPROCS=1 GOGC=400 $(shell [ ! -w /dev/shm ] || echo TM
 SIMULATE := $(GO) test -count=1 -timeout=2h -exec '$(SIMULATION_ENV)'
 # With this runtime a seed repeats exactly. REPLAY=off selects the ordinary one, which preempts goroutines.
 REPLAY ?= on
-SEEDED := $(if $(filter off,$(REPLAY)),,-overlay=dist/replay/overlay.json)
+SEEDED := -tags scenarios $(if $(filter off,$(REPLAY)),,-overlay=dist/replay/overlay.json)
 
 # Release archives.
 VERSION   := $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' version.go)
@@ -61,17 +63,20 @@ ADMIN := $(GO) run ./cmd/segue --addr http://$(or $(SEGUE_PUBLISH),127.0.0.1):79
 help: ## list the targets
 	@awk 'BEGIN{FS=":.*## "} /^[a-z0-9-]+:.*## /{printf "  %-11s %s\n",$$1,$$2}' $(MAKEFILE_LIST)
 
-.PHONY: build test programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
+.PHONY: build test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
 build: ## compile everything, for every supported platform
 	$(GO) build $(PKG)
 	$(GO) -C otelsegue build ./...
-	GOOS=darwin $(GO) vet -gcflags='all=$(UNOPTIMIZED)' $(PKG)
+	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
 	GOOS=darwin $(EXTERNAL) vet -gcflags='all=$(UNOPTIMIZED)' ./...
 
-test: ## run the tests that need only Go and compile no program
+test: ## run the default tests of all modules; they need only Go
 	$(GO) test $(PKG)
 	$(GO) -C otelsegue test ./...
 	$(EXTERNAL) test ./...
+
+scenarios: ## run the longer scenarios with whole clusters, and the small searches; they need only Go
+	$(GO) test -tags scenarios -timeout=15m $(SCENARIOS)
 
 programs: ## run the tests that compile programs, or run the demo or a benchmark
 	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs
@@ -83,8 +88,8 @@ RACE := -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -gcf
 race: export GORACE ?= atexit_sleep_ms=0 clear_shadow_mmap_threshold=4194304
 race: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
-	$(GO) test $(RACE) -tags programs -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
-	  -exec '$(CURDIR)/.ci/race-exec env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent $(PKG))
+	$(GO) test $(RACE) -tags programs,scenarios -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
+	  -exec '$(CURDIR)/.ci/race-exec env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent -tags programs,scenarios $(PKG))
 	$(GO) -C otelsegue test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
 	$(EXTERNAL) test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...
 
@@ -181,7 +186,7 @@ fuzz: ## run every fuzz target for FUZZ
 	    $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZ) -fuzzminimizetime 100x $$p; done; done
 
 bench: ## run the benchmarks, with output for benchstat
-	$(GO) test -run '^$$' -bench . -benchmem -count 10 $(PKG)
+	$(GO) test -tags scenarios -run '^$$' -bench . -benchmem -count 10 $(PKG)
 
 docs: ## regenerate the reference pages from the code
 	$(GO) test -tags programs -count=1 -run Reference ./test/docs -update
@@ -198,7 +203,7 @@ browser: ## test live pages and the dashboard in headless Chromium; needs nginx;
 	  $(if $(SCREENSHOTS),-screenshots $(abspath $(SCREENSHOTS)))
 
 golden: ## write the golden files that do not exist yet
-	UPDATE_GOLDEN=1 $(GO) test -count=1 $(PKG)
+	UPDATE_GOLDEN=1 $(GO) test -tags scenarios -count=1 $(PKG)
 
 fmt: ## format and order imports
 	$(GCL) fmt

@@ -1,3 +1,5 @@
+//go:build scenarios || postgres
+
 package autorollout_test
 
 import (

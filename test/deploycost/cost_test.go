@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package deploycost_test
 
 import (

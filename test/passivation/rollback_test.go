@@ -1,3 +1,5 @@
+//go:build scenarios || e2e || postgres
+
 package passivation_test
 
 import (

@@ -1,4 +1,4 @@
-//go:build !simulation
+//go:build scenarios && !simulation
 
 package sim_test
 

@@ -1,4 +1,4 @@
-//go:build race
+//go:build (scenarios || simulation) && race
 
 package sim_test
 

@@ -1,3 +1,5 @@
+//go:build scenarios || simulation
+
 package sim_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build scenarios || simulation
+
 // The Raft and gossip libraries use the global random source, so each run seeds it identically.
 //go:debug randautoseed=0
 
@@ -55,7 +57,7 @@ func (r *result) check(t *testing.T) {
 	}
 
 	if len(r.violations) > 0 || *tell {
-		t.Logf("seed %d: %s\n%s\nagain: GOMAXPROCS=1 go test ./test/sim -run TestSimulation -v -seed %d -length %v",
+		t.Logf("seed %d: %s\n%s\nagain: GOMAXPROCS=1 go test -tags scenarios ./test/sim -run TestSimulation -v -seed %d -length %v",
 			r.plan.seed, r.plan, &r.lines, r.plan.seed, r.plan.length)
 	}
 
@@ -100,7 +102,7 @@ func simulateWith(t *testing.T, p *plan, play func(w *world, ctx context.Context
 // Clients see no contradiction under any combination of faults. To look
 // closer at a seed:
 //
-//	go test ./test/sim -run TestSimulation -v -seed 7 -length 5m
+//	go test -tags scenarios ./test/sim -run TestSimulation -v -seed 7 -length 5m
 func TestSimulation(t *testing.T) {
 	seeds := []uint64{1, 5} // seeds without disks, which are slow
 	if *seed != 0 {

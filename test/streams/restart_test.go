@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package streams_test
 
 import (

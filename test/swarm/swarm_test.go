@@ -1,3 +1,5 @@
+//go:build scenarios
+
 // Raft and memberlist draw from the global source, which must start alike in every run.
 //go:debug randautoseed=0
 

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build (scenarios || explore) && !race
 
 package protocol
 

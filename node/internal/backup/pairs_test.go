@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package backup_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package retain_test
 
 import (
