@@ -81,6 +81,13 @@ scenarios: ## run the longer scenarios with whole clusters, and the small search
 programs: ## run the tests that compile programs, or run the demo or a benchmark
 	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs
 
+.PHONY: repeat
+repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=on adds a busy loop on each processor
+	loops=; trap '[ -z "$$loops" ] || kill $$loops' EXIT; \
+	for _ in $(if $(filter on,$(BUSY)),$$(seq $$(getconf _NPROCESSORS_ONLN))); do \
+	  while kill -0 $$$$ 2>/dev/null; do :; done & loops+=" $$!"; done; \
+	$(GO) test -count=1 -timeout=0 -exec '$(CURDIR)/.ci/repeat $(SEED) $(or $(REPEATS),10)' $(PKG)
+
 # The standard library's arithmetic for TLS handshakes is not instrumented, because simulations spend much time in it.
 RACE := -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -gcflags=crypto/internal/fips140/mlkem=-race=false
 # By default, each of the test programs would sleep for a second at its exit.
