@@ -34,7 +34,7 @@ func additions(module string, changes []apidiff.Change) []string {
 	return slices.Compact(names)
 }
 
-// checkAdditions requires a file to list exactly the added names, one a line. "#" starts a comment.
+// checkAdditions requires a file to list exactly the added names, one a line, each with its reason after "#".
 func checkAdditions(file string, added []string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -47,18 +47,22 @@ func checkAdditions(file string, added []string) error {
 	)
 
 	for line := range strings.Lines(string(text)) {
-		name, _, _ := strings.Cut(line, "#")
+		name, reason, _ := strings.Cut(line, "#")
 		name = strings.TrimSpace(name)
 		listed = append(listed, name)
 
-		if name != "" && !slices.Contains(added, name) {
+		switch {
+		case name == "":
+		case !slices.Contains(added, name):
 			problems = append(problems, fmt.Errorf("%s is not a new name; remove it from %s", name, file))
+		case strings.TrimSpace(reason) == "":
+			problems = append(problems, fmt.Errorf(`%s has no reason in %s; add "# " and why it cannot be internal`, name, file))
 		}
 	}
 
 	for _, name := range added {
 		if !slices.Contains(listed, name) {
-			problems = append(problems, fmt.Errorf("%s is a new exported name; make it internal, or list it in %s", name, file))
+			problems = append(problems, fmt.Errorf("%s is a new exported name; make it internal, or list it with the reason in %s", name, file))
 		}
 	}
 

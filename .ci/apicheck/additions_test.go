@@ -29,14 +29,20 @@ func TestAdditionsMustBeListed(t *testing.T) {
 
 	released, current := module("1", ""), module("2", "func (T) New() {}", "cmd/tool", "cluster/internal/i", "clusters")
 
-	const all = "# reason\ncluster.T.New\nhandoff.T.New # reason\ncmd/tool\n"
+	const (
+		cluster = "cluster.T.New # reason\n"
+		handoff = "handoff.T.New # reason\n"
+		tool    = "cmd/tool # reason\n"
+		all     = "# comment\n" + cluster + handoff + tool
+	)
 
 	for listed, want := range map[string]string{
 		all:                              "",
-		"cluster.T.New\nhandoff.T.New\n": "cmd/tool is a new exported name",
-		"cluster.T.New\ncmd/tool\n":      "handoff.T.New is a new exported name",
-		"handoff.T.New\ncmd/tool\n":      "cluster.T.New is a new exported name",
+		cluster + handoff:                "cmd/tool is a new exported name",
+		cluster + tool:                   "handoff.T.New is a new exported name",
+		handoff + tool:                   "cluster.T.New is a new exported name",
 		all + "cluster.Gone":             "cluster.Gone is not a new name",
+		cluster + handoff + "cmd/tool #": "cmd/tool has no reason",
 	} {
 		file := filepath.Join(t.TempDir(), "additions")
 		if err := os.WriteFile(file, []byte(listed), 0o600); err != nil {
