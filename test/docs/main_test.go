@@ -26,10 +26,21 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+// announceRoot tells the test cache the working directory. The cache misses the change in TestMain, and would
+// otherwise watch the wrong files and report a stale pass.
+func announceRoot(t *testing.T) {
+	t.Helper()
+
+	if err := os.Chdir("."); err != nil { //nolint:usetesting // t.Chdir rules out parallel tests, and the directory stays the same
+		t.Fatal(err)
+	}
+}
+
 // files returns the files of the tree with a suffix, by slash-separated path
 // from the root of the module.
 func files(t *testing.T, suffix string) map[string]string {
 	t.Helper()
+	announceRoot(t)
 
 	found := map[string]string{}
 
@@ -57,6 +68,7 @@ func files(t *testing.T, suffix string) map[string]string {
 
 func read(t *testing.T, name string) string {
 	t.Helper()
+	announceRoot(t)
 
 	b, err := os.ReadFile(name)
 	if err != nil {
