@@ -7,13 +7,17 @@ GCL  ?= golangci-lint
 FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
+# The other modules that "make lint" and "make race" cover.
+MODULES ?= otelsegue test/external
+# The commits that "make api" compares with.
+RELEASED ?= $(shell cat .ci/released)
 EXTERNAL := $(GO) -C test/external
 # Compiler flags for code that is only analyzed, or that runs for seconds.
 UNOPTIMIZED := -N -l -dwarf=false
 # Simulations that the race detector is spared: others run the same code.
 LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The tests behind the tag "programs".
-PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference)$$
+PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|Script\w+)$$
 # The packages with tests behind the tag "scenarios".
 SCENARIOS := ./test/... ./node ./node/internal/backup ./node/internal/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
 # The tests of "make explore", "make powerloss" and "make endurance".
@@ -79,7 +83,7 @@ scenarios: ## run the longer scenarios with whole clusters, and the small search
 	$(GO) test -tags scenarios -timeout=15m $(SCENARIOS)
 
 programs: ## run the tests that compile programs, or run the demo or a benchmark
-	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs
+	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs ./test/ci
 
 .PHONY: repeat
 repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=on adds a busy loop on each processor
@@ -90,15 +94,19 @@ repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=o
 
 # The standard library's arithmetic for TLS handshakes is not instrumented, because simulations spend much time in it.
 RACE := -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -gcflags=crypto/internal/fips140/mlkem=-race=false
+RACE_TAGS ?= programs,scenarios
 # By default, each of the test programs would sleep for a second at its exit.
 # Clearing the shadow of a buffer in place is cheaper than mapping it again.
 race: export GORACE ?= atexit_sleep_ms=0 clear_shadow_mmap_threshold=4194304
-race: export CGO_ENABLED = 1
+race race-build: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
-	$(GO) test $(RACE) -tags programs,scenarios -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
-	  -exec '$(CURDIR)/.ci/race-exec env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent -tags programs,scenarios $(PKG))
-	$(GO) -C otelsegue test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
-	$(EXTERNAL) test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...
+	$(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
+	  -exec '$(CURDIR)/.ci/race-exec env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG))
+	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
+
+.PHONY: race-build
+race-build: # compiles for "make race"
+	$(GO) list $(RACE) -tags=$(RACE_TAGS) -test -export $$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)) >/dev/null
 
 e2e: ## kill real processes at every step of a session
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=15m -parallel=4 ./e2e
@@ -126,10 +134,10 @@ platform-trials: image dist/systemd.tar ## deploy releases with faulty routes un
 	$(GO) test -count=1 -tags container,engine -timeout 35m -v -run 'FaultyRoutes/$(TRIALS)' \
 	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/containers
 
-api: ## check that the exported API is compatible with each commit in .ci/released
+api: ## check that the exported API is compatible with each commit in RELEASED
 	$(GO) -C .ci/apicheck test
 	released=$$(mktemp -d); trap 'rm -rf "$$released"' EXIT; \
-	for commit in $$(cat .ci/released); do \
+	for commit in $(RELEASED); do \
 	  git archive --prefix=$$commit/ $$commit | tar -x -C "$$released"; \
 	  additions=; [ $$commit != $$(tail -n 1 .ci/released) ] || additions=../api-additions; \
 	  $(GO) -C .ci/apicheck run . "$$released/$$commit" "$(CURDIR)" $$additions; \
@@ -217,12 +225,11 @@ fmt: ## format and order imports
 
 lint: ## run golangci-lint, verify its configuration, and run .ci/stylecheck
 	$(GO) test ./.ci/stylecheck
-	git ls-files '*.go' ':!*/testdata/*' | xargs $(GO) run ./.ci/stylecheck
+	git ls-files --cached --others --exclude-standard '*.go' ':!*/testdata/*' | xargs $(GO) run ./.ci/stylecheck
 	$(GCL) config verify
-	$(GCL) run
-	cd otelsegue && $(GCL) run
-	cd test/external && $(GCL) run
-	$(GCL) fmt -d
+	$(GCL) run $(PKG)
+	for module in $(MODULES); do (cd $$module && $(GCL) run); done
+	$(GCL) fmt -d $(PKG)
 
 tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
@@ -299,6 +306,10 @@ gate-rates: ## measure false alarms and detection of the errors, latency and res
 
 scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and a rollout
 	$(GO) test -tags simulation -run 'TestScale$$' -count=1 -v -timeout 1h ./test/sim -args -nodes $(NODES) -shards $(SHARDS)
+
+.PHONY: check
+check: ## check what differs from upstream, or from the commit BASE, without root or Docker
+	bash .ci/check
 
 ci: ## run all required checks, as on a new machine
 	bash .ci/run

@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,7 +10,7 @@ import (
 
 // tools are the targets of the Makefile that are not suites. Any other target must be run by a script.
 var tools = []string{
-	"help", "ci", "nightly", "bench", "docs", "golden", "fmt", "demo", "dist",
+	"help", "check", "ci", "nightly", "bench", "docs", "golden", "fmt", "demo", "dist",
 	"image", "cookie", "compose", "up", "next", "rollout", "undo", "down", "variables", "overlay",
 }
 
@@ -74,6 +75,27 @@ func TestSeedsAreFixedInCIAndFreshAtNight(t *testing.T) {
 
 		if !slices.ContainsFunc(nightly[target], func(args string) bool { return strings.Contains(args, ` SEED="$seed"`) }) {
 			t.Errorf(`.ci/nightly does not call make %s SEED="$seed"`, target)
+		}
+	}
+}
+
+// A path that is moved, or a section that is renamed, must not silently drop out of "make check".
+func TestSuitesOfChangedPathsExist(t *testing.T) {
+	rows := regexp.MustCompile(`(?m)^([^#\s]+) +(\S+) +(.*)$`).FindAllStringSubmatch(read(t, ".ci/suites"), -1)
+	if len(rows) == 0 {
+		t.Fatal(".ci/suites has no row")
+	}
+
+	for _, row := range rows {
+		name, where := row[1], row[2]
+		if !strings.Contains(read(t, ".ci/run"), "section "+name+" ") || (where != "here" && where != "ci") {
+			t.Errorf(`.ci/suites: %s is not a section of .ci/run, or is marked neither "here" nor "ci"`, name)
+		}
+
+		for path := range strings.FieldsSeq(row[3]) {
+			if _, err := os.Stat(path); err != nil {
+				t.Errorf(".ci/suites: %s: %v", name, err)
+			}
 		}
 	}
 }

@@ -1,0 +1,76 @@
+//go:build programs && linux
+
+package ci_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
+	t.Parallel()
+
+	const install = "apt-get install -y --no-install-recommends "
+
+	for section, want := range map[string][]string{
+		"lint":  {"make lint"},
+		"tests": {"make test"},
+		"race":  {install + "gcc libc6-dev", "make race SEED=1 PKG=./test/swarm"},
+		"redis": {install + "redis-server", "make redis"},
+		"kube":  {"dockerd", "make kube"},
+	} {
+		t.Run(section, func(t *testing.T) {
+			t.Parallel()
+
+			m := newMachine(t, nil)
+			m.stubTools("none")
+
+			if output, ok := m.run("bash", ".ci/run", section); !ok {
+				t.Errorf("the script failed:\n%s", output)
+			}
+
+			if diff := cmp.Diff(want, m.called("apt-get install", "dockerd", "make")); diff != "" {
+				t.Errorf("calls (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestScriptEndsAtAFailedEarlyCheck(t *testing.T) {
+	t.Parallel()
+
+	for _, script := range []string{".ci/run", ".ci/check"} {
+		for _, target := range []string{"build", "lint", "api"} {
+			t.Run(script+" "+target, func(t *testing.T) {
+				t.Parallel()
+
+				m := newMachine(t, nil)
+				m.stubTools(target)
+
+				if output, ok := m.run("bash", script); ok || !strings.Contains(output, "FAILED: "+target) {
+					t.Errorf("the script succeeded, or does not name the section:\n%s", output)
+				}
+
+				calls := m.called("apt-get", "dockerd", "make")
+				if early := m.called("make build", "make lint", "make api", "make tidy"); !slices.Equal(calls, early) {
+					t.Errorf("the calls are %q, want only the early checks", calls)
+				}
+			})
+		}
+	}
+}
+
+func TestScriptRefusesAnUnknownSectionAtOnce(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stubTools("none")
+
+	output, ok := m.run("bash", ".ci/run", "lint", "lnit")
+	if calls := m.called("make"); ok || !strings.Contains(output, "has no section 'lnit'") || len(calls) > 0 {
+		t.Errorf("the script called %q and printed:\n%s", calls, output)
+	}
+}
