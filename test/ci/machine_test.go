@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -109,7 +110,9 @@ func (m *machine) git(args ...string) {
 func (m *machine) run(tool string, args ...string) (output string, ok bool) {
 	cmd := exec.CommandContext(m.t.Context(), filepath.Join(m.bin, tool), args...)
 	cmd.Dir = m.repo
-	cmd.Env = append(os.Environ(), "PATH="+m.bin, "BASE=", "GIT_CONFIG_GLOBAL="+os.DevNull)
+	// In a Git hook, variables such as GIT_DIR would direct the commands to the developer's repository.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") })
+	cmd.Env = append(cmd.Env, "PATH="+m.bin, "BASE=", "GIT_CONFIG_GLOBAL="+os.DevNull)
 
 	out, err := cmd.CombinedOutput()
 
@@ -132,4 +135,14 @@ func (m *machine) called(prefixes ...string) (calls []string) {
 	}
 
 	return calls
+}
+
+func TestScriptTestsSpareTheCallersRepository(t *testing.T) {
+	outside := t.TempDir()
+	t.Setenv("GIT_DIR", outside)
+	newMachine(t, nil)
+
+	if files, err := os.ReadDir(outside); err != nil || len(files) > 0 {
+		t.Errorf("GIT_DIR has %v, %v; want nothing", files, err)
+	}
 }
