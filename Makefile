@@ -90,7 +90,7 @@ repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=o
 	loops=; trap '[ -z "$$loops" ] || kill $$loops' EXIT; \
 	for _ in $(if $(filter on,$(BUSY)),$$(seq $$(getconf _NPROCESSORS_ONLN))); do \
 	  while kill -0 $$$$ 2>/dev/null; do :; done & loops+=" $$!"; done; \
-	$(GO) test -count=1 -timeout=0 -exec '$(CURDIR)/.ci/repeat $(SEED) $(or $(REPEATS),10)' $(PKG)
+	$(GO) test -count=1 -timeout=0 -exec '"$(CURDIR)/.ci/repeat" $(SEED) $(or $(REPEATS),10)' $(PKG)
 
 # The standard library's arithmetic for TLS handshakes is not instrumented, because simulations spend much time in it.
 RACE := -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -gcflags=crypto/internal/fips140/mlkem=-race=false
@@ -100,8 +100,9 @@ RACE_TAGS ?= programs,scenarios
 race: export GORACE ?= atexit_sleep_ms=0 clear_shadow_mmap_threshold=4194304
 race race-build: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
-	$(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
-	  -exec '$(CURDIR)/.ci/race-exec env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG))
+	packages=$$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)); [ -n "$$packages" ] || echo 'no test in $(PKG) starts a goroutine'; \
+	[ -z "$$packages" ] || $(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
+	  -exec '"$(CURDIR)/.ci/race-exec" env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
 	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
 
 .PHONY: race-build
@@ -225,7 +226,7 @@ fmt: ## format and order imports
 
 lint: ## run golangci-lint, verify its configuration, and run .ci/stylecheck
 	$(GO) test ./.ci/stylecheck
-	git ls-files --cached --others --exclude-standard '*.go' ':!*/testdata/*' | xargs $(GO) run ./.ci/stylecheck
+	git ls-files --cached --others --exclude-standard '*.go' ':!*/testdata/*' | grep -vxFf <(git ls-files --deleted) | xargs $(GO) run ./.ci/stylecheck
 	$(GCL) config verify
 	$(GCL) run $(PKG)
 	for module in $(MODULES); do (cd $$module && $(GCL) run); done
@@ -257,7 +258,7 @@ mutants: ## measure how many mechanical mutants of the examples the gate "answer
 explore: ## explore large configurations of the handoff protocol (about an hour)
 	$(GO) test -tags explore -run '$(SEARCHES)' -v -timeout 4h ./handoff/internal/protocol
 
-searches: ## explore the configurations that are too large for "make test"
+searches: ## explore the configurations that are too large for "make scenarios"
 	$(GO) test -tags explore -count=1 -timeout 1h -run TestExploreMedium ./handoff/internal/protocol
 
 mutations: ## turn off each safeguard of the handoff protocol, and require the search to notice
@@ -290,8 +291,8 @@ swarm: overlay ## simulate SEEDS combinations of features, faults and mistakes, 
 	mkdir -p dist/swarm
 	$(GO) list $(SEEDED) -test -export ./test/swarm >/dev/null # compiles once for both halves
 	half=$$(($(SEEDS) / 2)); \
-	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $(SEED) -seeds $$half -logs $(CURDIR)/dist/swarm & \
-	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs $(CURDIR)/dist/swarm || failed=1; \
+	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $(SEED) -seeds $$half -logs "$(CURDIR)/dist/swarm" & \
+	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/swarm" || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
 
 .PHONY: reach

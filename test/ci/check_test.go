@@ -12,12 +12,12 @@ import (
 func TestScriptChecksWhatChanged(t *testing.T) {
 	t.Parallel()
 
-	m := newMachine(t, map[string]string{"a/a.go": "", "b/b.go": "", "c/c.go": "", "gone/gone.go": "", "same/same.go": ""})
+	m := newMachine(t, map[string]string{"a/a.go": "", "b/b.go": "", "c/c.go": "", "d/d.go": "", "gone/gone.go": "", "same/same.go": ""})
 	m.stubTools("none")
 	m.stub("gcc", "")
 	m.git("rm", "gone/gone.go")
 	m.commit("Change", map[string]string{"a/testdata/x/main.go": "", "same/README.md": "", "deploy/helm/values.yaml": ""})
-	m.write(map[string]string{"b/b.go": "edited", "c/static/page.html": "", "otelsegue/new.go": "", "examples/kv/README.md": ""})
+	m.write(map[string]string{"b/é.go": "", "c/c.go": "edited", "d/static/page.html": "", "otelsegue/new.go": "", "examples/kv/README.md": ""})
 
 	output, ok := m.run("bash", ".ci/check")
 	if !ok {
@@ -25,10 +25,10 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 	}
 
 	want := []string{
-		"make lint PKG=./a ./b ./c MODULES= otelsegue",
+		"make lint PKG=./a ./b ./c ./d MODULES= otelsegue",
 		"make test",
 		"make scenarios",
-		"make race SEED=1 RACE_TAGS= PKG=./a ./b ./c MODULES= otelsegue",
+		"make race SEED=1 RACE_TAGS= PKG=./a ./b ./c ./d MODULES= otelsegue",
 		"make chart",
 	}
 
@@ -55,7 +55,8 @@ func TestScriptFailsWithALateCheck(t *testing.T) {
 			m.stub("gcc", "")
 			m.write(map[string]string{"deploy/helm/values.yaml": ""})
 
-			if output, ok := m.run("bash", ".ci/check"); ok || !strings.Contains(output, "FAILED: "+target) {
+			output, ok := m.run("bash", ".ci/check")
+			if ok || !strings.Contains(output, "FAILED: "+target) || strings.Contains(output, "PASSED") {
 				t.Errorf("the script succeeded, or does not name the section:\n%s", output)
 			}
 		})

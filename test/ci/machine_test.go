@@ -15,7 +15,7 @@ import (
 )
 
 // shellTools are all that a machine has installed, besides its stubs.
-const shellTools = "awk bash cat chmod cut dirname env find flock git grep id mkdir mktemp nice rm sed seq sleep sort tail tar timeout touch"
+const shellTools = "awk bash cat chmod cut dirname env find flock git grep id mkdir mktemp nice rm sed seq sleep sort tail tar timeout touch tr"
 
 // A machine has a repository with the scripts, whose branch follows the branch "upstream".
 type machine struct {
@@ -39,6 +39,9 @@ func newMachine(t *testing.T, files map[string]string) *machine {
 	m.git("init", "--initial-branch=main")
 	m.write(map[string]string{".gitignore": "/dist/\n"})
 	m.commit("Begin", files)
+
+	head, _ := m.run("git", "rev-parse", "HEAD")
+	m.commit("Release", map[string]string{".ci/released": head})
 	m.git("branch", "upstream")
 	m.git("branch", "--set-upstream-to=upstream")
 

@@ -74,3 +74,33 @@ func TestScriptRefusesAnUnknownSectionAtOnce(t *testing.T) {
 		t.Errorf("the script called %q and printed:\n%s", calls, output)
 	}
 }
+
+// After the tests of a check have failed, its next section starts both scripts.
+func TestScriptIsNotDisturbedByAnother(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stub("go", "")
+	m.stub("make", `[ $1 != test ] || exit 1; [ $1 != scenarios ] || { bash .ci/run lint; bash .ci/check 2>again; true; }`)
+
+	output, ok := m.run("bash", ".ci/check")
+	if ok || !strings.Contains(output, "FAILED: tests (") {
+		t.Errorf("the check succeeded, or reports other failures than that of the tests:\n%s", output)
+	}
+
+	if again, _ := m.run("cat", "again"); !strings.Contains(again, "already running") {
+		t.Errorf("the second check printed %q, want a refusal", again)
+	}
+}
+
+func TestScriptIgnoresTheCallersSelection(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stub("go", "")
+	m.stub("make", `[ -z "$PKG$MAKEFLAGS" ]`)
+
+	if output, ok := m.run("env", "PKG=./a", "MAKEFLAGS=PKG=./a", "bash", ".ci/check"); !ok {
+		t.Errorf("a section got the caller's packages:\n%s", output)
+	}
+}

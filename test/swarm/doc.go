@@ -10,5 +10,5 @@
 //
 // TestReach instead enumerates the ways into service and the conditions of a process; see "make reach".
 //
-// The package contains only tests. A few seeds run by default; "make swarm" runs more.
+// The package contains only tests. "make scenarios" runs a few seeds, and "make swarm" more.
 package swarm
