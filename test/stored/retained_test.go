@@ -5,7 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -101,6 +103,18 @@ func openRetainedAsBackup(t *testing.T, c *testcluster.Cluster, path string) *te
 func checkRetained(t *testing.T, path string) {
 	t.Helper()
 
-	opener(openRetained).check(t, path)
 	opener(openRetainedAsBackup).check(t, path)
+
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.New(t, testcluster.Config{})
+		c.Advance(openedAfter)
+
+		n := openRetained(t, c, path)
+		verify(t, c, n)
+
+		losses, err := n.Admin().Losses(t.Context())
+		if err != nil || slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Accepted == 0 }) {
+			t.Errorf("losses = %+v, %v; want only the accepted ones", losses, err)
+		}
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"testing"
 	"time"
 
@@ -164,16 +163,14 @@ func verify(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
 
 	c.Advance(tickPeriod - timerDelay)
 	wantCents(t, n, "account/timers", 11)
-	wantNoLosses(t, n)
 }
 
-// wantNoLosses allows only the losses that the test has accepted.
 func wantNoLosses(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 
 	losses, err := n.Admin().Losses(t.Context())
-	if err != nil || slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Accepted == 0 }) {
-		t.Errorf("losses = %+v, %v; want none that is not accepted", losses, err)
+	if err != nil || len(losses) > 0 {
+		t.Errorf("losses = %+v, %v; want none", losses, err)
 	}
 }
 

@@ -91,7 +91,10 @@ func (open opener) check(t *testing.T, path string) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})
 		c.Advance(openedAfter)
-		verify(t, c, open(t, c, path))
+
+		n := open(t, c, path)
+		verify(t, c, n)
+		wantNoLosses(t, n)
 	})
 }
 
