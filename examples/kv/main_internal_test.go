@@ -240,7 +240,11 @@ func TestNextRelease(t *testing.T) {
 
 	cookie := cookieFile(t)
 	old := start(ctx, t, cookie, "1.0.0")
-	dial(ctx, t, old.redis)
+
+	// The port opens before the node has shards. If the next release joined first, it would get them without a rollout.
+	if got, err := dial(ctx, t, old.redis).say("incr first"); err != nil || got != ":1" {
+		t.Fatalf("the first count = %s, %v", got, err)
+	}
 
 	next := start(ctx, t, cookie, "1.0.1", "--join", old.bind)
 	counting, stop := context.WithCancel(ctx)
