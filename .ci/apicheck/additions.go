@@ -62,7 +62,7 @@ func checkAdditions(file string, added []string) error {
 
 	for _, name := range added {
 		if !slices.Contains(listed, name) {
-			problems = append(problems, fmt.Errorf("%s is a new exported name; make it internal, or list it with the reason in %s", name, file))
+			problems = append(problems, fmt.Errorf("%s is a new exported name; make it internal, or justify it in %s", name, file))
 		}
 	}
 

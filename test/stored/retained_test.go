@@ -25,7 +25,8 @@ func startKeeperAndHost(c *testcluster.Cluster, root string, outage bool) (keepe
 	keeper = c.Start(node.Config{Name: "keeper", Voters: 1, FenceAfter: fenceAfter, DataDir: filepath.Join(root, "keeper")})
 
 	cfg := service(outage)
-	cfg.Voters, cfg.FenceAfter, cfg.DataDir = 1, fenceAfter, filepath.Join(root, "host")
+	cfg.Voters, cfg.FenceAfter = 1, fenceAfter
+	cfg.DataDir = filepath.Join(root, "host")
 
 	return keeper, c.Start(cfg)
 }
