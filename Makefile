@@ -67,10 +67,12 @@ ADMIN := $(GO) run ./cmd/segue --addr http://$(or $(SEGUE_PUBLISH),127.0.0.1):79
 help: ## list the targets
 	@awk 'BEGIN{FS=":.*## "} /^[a-z0-9-]+:.*## /{printf "  %-11s %s\n",$$1,$$2}' $(MAKEFILE_LIST)
 
-.PHONY: build test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
-build: ## compile everything, for every supported platform
+.PHONY: build darwin test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
+build: ## compile everything for this platform
 	$(GO) build $(PKG)
 	$(GO) -C otelsegue build ./...
+
+darwin: ## check that everything compiles for macOS
 	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
 	GOOS=darwin $(EXTERNAL) vet -gcflags='all=$(UNOPTIMIZED)' ./...
 
