@@ -7,7 +7,7 @@ GCL  ?= golangci-lint
 FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
-# The other modules that "make lint" and "make race" cover.
+# The other modules that "make build", "make test", "make lint" and "make race" cover.
 MODULES ?= otelsegue test/external
 # The commits that "make api" compares with.
 RELEASED ?= $(shell cat .ci/released)
@@ -68,18 +68,21 @@ help: ## list the targets
 	@awk 'BEGIN{FS=":.*## "} /^[a-z0-9-]+:.*## /{printf "  %-11s %s\n",$$1,$$2}' $(MAKEFILE_LIST)
 
 .PHONY: build darwin test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
-build: ## compile everything for this platform
+build: ## compile and vet everything for this platform
 	$(GO) build $(PKG)
-	$(GO) -C otelsegue build ./...
+	$(GO) vet $(PKG)
+	for module in $(MODULES); do $(GO) -C $$module build ./...; done
 
 darwin: ## check that everything compiles for macOS
 	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
 	GOOS=darwin $(EXTERNAL) vet -gcflags='all=$(UNOPTIMIZED)' ./...
 
+# "make check" runs the scenarios together with the default tests, which compiles and runs their common packages once.
+WITH_SCENARIOS := -tags scenarios -timeout=15m -exec 'env GOGC=400 "$(CURDIR)/.ci/test-exec"'
 test: ## run the default tests of all modules; they need only Go
-	$(GO) test $(PKG)
-	$(GO) -C otelsegue test ./...
-	$(EXTERNAL) test ./...
+	$(GO) test $(if $(filter on,$(TOGETHER)),$(WITH_SCENARIOS)) $(PKG)
+	[[ "$(MODULES)" != *otelsegue* ]] || $(GO) -C otelsegue test ./...
+	[[ "$(MODULES)" != *test/external* ]] || $(EXTERNAL) test ./...
 
 scenarios: ## run the longer scenarios with whole clusters, and the small searches; they need only Go
 	$(GO) test -tags scenarios -timeout=15m $(SCENARIOS)
@@ -104,7 +107,7 @@ race race-build: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
 	packages=$$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)); [ -n "$$packages" ] || echo 'no test in $(PKG) starts a goroutine'; \
 	[ -z "$$packages" ] || $(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
-	  -exec '"$(CURDIR)/.ci/race-exec" env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
+	  -exec '"$(CURDIR)/.ci/test-exec" env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
 	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
 
 .PHONY: race-build

@@ -26,13 +26,12 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 
 	want := []string{
 		"make lint PKG=./a ./b ./c ./d MODULES= otelsegue",
-		"make test",
-		"make scenarios",
+		"make test TOGETHER=on MODULES= otelsegue",
 		"make race SEED=1 RACE_TAGS= PKG=./a ./b ./c ./d MODULES= otelsegue",
 		"make chart",
 	}
 
-	got := m.called("make lint", "make test", "make scenarios", "make race", "make chart", "make redis", "make kube", "apt-get", "docker")
+	got := m.called("make lint", "make test", "make race", "make chart", "make redis", "make kube", "apt-get", "docker")
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("calls (-want +got):\n%s", diff)
 	}
@@ -46,7 +45,7 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 func TestScriptFailsWithALateCheck(t *testing.T) {
 	t.Parallel()
 
-	for _, target := range []string{"test", "scenarios", "race", "swarm", "chart"} {
+	for _, target := range []string{"test", "race", "swarm", "chart"} {
 		t.Run(target, func(t *testing.T) {
 			t.Parallel()
 

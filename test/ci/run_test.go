@@ -81,7 +81,7 @@ func TestScriptIsNotDisturbedByAnother(t *testing.T) {
 
 	m := newMachine(t, nil)
 	m.stub("go", "")
-	m.stub("make", `[ $1 != test ] || exit 1; [ $1 != scenarios ] || { bash .ci/run lint; bash .ci/check 2>again; true; }`)
+	m.stub("make", `[ $1 != test ] || exit 1; [ $1 != race ] || { bash .ci/run lint; bash .ci/check 2>again; true; }`)
 
 	output, ok := m.run("bash", ".ci/check")
 	if ok || !strings.Contains(output, "FAILED: tests (") {
