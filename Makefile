@@ -7,6 +7,8 @@ GCL  ?= golangci-lint
 FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
+# More flags for "make test" and "make scenarios".
+TEST_FLAGS ?=
 # The other modules that "make build", "make test", "make lint" and "make race" cover.
 MODULES ?= otelsegue test/external
 # The commits that "make api" compares with.
@@ -77,15 +79,13 @@ darwin: ## check that everything compiles for macOS
 	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
 	GOOS=darwin $(EXTERNAL) vet -gcflags='all=$(UNOPTIMIZED)' ./...
 
-# "make check" runs the scenarios together with the default tests, which compiles and runs their common packages once.
-WITH_SCENARIOS := -tags scenarios -timeout=15m -exec 'env GOGC=400 "$(CURDIR)/.ci/test-exec"'
 test: ## run the default tests of all modules; they need only Go
-	$(GO) test $(if $(filter on,$(TOGETHER)),$(WITH_SCENARIOS)) $(PKG)
+	$(GO) test $(TEST_FLAGS) $(PKG)
 	[[ "$(MODULES)" != *otelsegue* ]] || $(GO) -C otelsegue test ./...
 	[[ "$(MODULES)" != *test/external* ]] || $(EXTERNAL) test ./...
 
 scenarios: ## run the longer scenarios with whole clusters, and the small searches; they need only Go
-	$(GO) test -tags scenarios -timeout=15m $(SCENARIOS)
+	$(GO) test -tags scenarios -timeout=15m $(TEST_FLAGS) $(SCENARIOS)
 
 programs: ## run the tests that compile programs, or run the demo or a benchmark
 	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs ./test/ci
@@ -107,7 +107,7 @@ race race-build: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
 	packages=$$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)); [ -n "$$packages" ] || echo 'no test in $(PKG) starts a goroutine'; \
 	[ -z "$$packages" ] || $(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
-	  -exec '"$(CURDIR)/.ci/test-exec" env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
+	  -exec '"$(CURDIR)/.ci/race-exec" env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
 	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
 
 .PHONY: race-build

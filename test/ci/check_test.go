@@ -26,12 +26,13 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 
 	want := []string{
 		"make lint PKG=./a ./b ./c ./d MODULES= otelsegue",
-		"make test TOGETHER=on MODULES= otelsegue",
+		"make test TEST_FLAGS=-tags=scenarios PKG= MODULES= otelsegue",
+		"make scenarios TEST_FLAGS=-cpu=1 SCENARIOS=./test/...",
 		"make race SEED=1 RACE_TAGS= PKG=./a ./b ./c ./d MODULES= otelsegue",
 		"make chart",
 	}
 
-	got := m.called("make lint", "make test", "make race", "make chart", "make redis", "make kube", "apt-get", "docker")
+	got := m.called("make lint", "make test", "make scenarios", "make race", "make chart", "make redis", "make kube", "apt-get", "docker")
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("calls (-want +got):\n%s", diff)
 	}
@@ -45,7 +46,7 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 func TestScriptFailsWithALateCheck(t *testing.T) {
 	t.Parallel()
 
-	for _, target := range []string{"test", "race", "swarm", "chart"} {
+	for _, target := range []string{"test", "scenarios", "race", "swarm", "chart"} {
 		t.Run(target, func(t *testing.T) {
 			t.Parallel()
 
