@@ -35,6 +35,9 @@ type Coverage struct {
 
 	// Process is set if the copy is that of one quarantined process.
 	Process string `msgpack:"p,omitempty"`
+
+	// Position is the last write that the copy has.
+	Position Position `msgpack:"w,omitempty"`
 }
 
 // Encode returns the stored form of c.
