@@ -39,6 +39,7 @@ type resumableConn struct {
 	heard      time.Time     // when the reader last extended its deadline
 	over       chan struct{} // closed with the stream
 	offerReady chan struct{} // signals that offered was set
+	positions  bool          // the peer reads positions; see [frame.PositionVersion]
 
 	// renew takes the number of bytes received, and returns a new connection and the number of bytes that the peer
 	// has received. If it is nil, the stream cannot resume. The reader calls it. Both renew and session are set
@@ -67,6 +68,7 @@ func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
 	l := &resumableConn{
 		conn:       conn,
 		silence:    silence,
+		positions:  speaks(conn, frame.PositionVersion),
 		over:       make(chan struct{}),
 		offerReady: make(chan struct{}, 1),
 		sent:       retransmit.Buffer{Limit: retransmit.DefaultLimit},

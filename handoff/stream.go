@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 const (
@@ -221,6 +222,10 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 
 		if s.source != nil {
 			s.source.adapt(list)
+		}
+
+		for i := 0; i < len(list) && !l.positions; i++ {
+			list[i].Position = coverage.Position{}
 		}
 
 		buf = append(buf[:0], raw...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/view"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -34,10 +35,12 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 	case KindResult:
 		return AppendBody(dst, t, &resultBody{
 			f.Session, f.Shard, p, f.Call, f.Request.Client, f.Request.N, f.Ver, f.Exists, f.Reply, f.Record.Bytes, f.Record.Base,
+			f.Position.Epoch, f.Position.Writes,
 		})
 	case KindMirror:
 		return AppendBody(dst, t, &mirrorBody{
 			f.Session, f.Shard, p, f.Request.Client, f.Request.N, f.Ver, f.Exists, f.Reply, f.Record.Bytes, f.Record.Base,
+			f.Position.Epoch, f.Position.Writes,
 		})
 	case KindFinal:
 		return AppendBody(dst, t, &finalBody{
@@ -173,7 +176,7 @@ func decodeResult(payload []byte, now int64) (Frame, error) {
 	own(payload, &b.Record, &b.Reply)
 	f := Frame{
 		Kind: KindResult, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
-		Request: record.Request{Client: b.Client, N: b.N}, At: now,
+		Request: record.Request{Client: b.Client, N: b.N}, At: now, Position: coverage.Position{Epoch: b.Epoch, Writes: b.Writes},
 	}
 
 	if len(b.Record) > 0 {
@@ -195,8 +198,8 @@ func decodeMirror(payload []byte, now int64) (Frame, error) {
 
 	return withProcess(Frame{
 		Kind: KindMirror, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
-		Request: record.Request{Client: b.Client, N: b.N},
-		Record:  record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}, At: now,
+		Request: record.Request{Client: b.Client, N: b.N}, Position: coverage.Position{Epoch: b.Epoch, Writes: b.Writes},
+		Record: record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}, At: now,
 	}, b.Process, err)
 }
 

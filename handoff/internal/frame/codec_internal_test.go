@@ -15,6 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/view"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
@@ -114,6 +115,13 @@ func exampleFrames(tb testing.TB) []Frame {
 		},
 	}
 
+	for _, f := range frames[len(frames)-2:] {
+		f.Record, f.Position = unhashed, coverage.Position{Epoch: 11, Writes: 300}
+		frames = append(frames, f)
+	}
+
+	frames = append(frames, Frame{Kind: KindRoster, Names: []string{"donor/1"}, Position: coverage.Position{Epoch: 11, Writes: 300}})
+
 	for i := range frames {
 		frames[i].Session, frames[i].Shard = 5, 7
 	}
@@ -140,6 +148,8 @@ func TestFramesAreGolden(t *testing.T) {
 				name += "-change"
 			case want.Request.Trace != "":
 				name += "-traced"
+			case want.Position.Known():
+				name += "-position"
 			}
 
 			wiretest.Golden(t, name, b)
@@ -160,11 +170,12 @@ func TestFramesAreGolden(t *testing.T) {
 		"hello": {wire.Hello, &HelloBody{
 			Session: 5, Shards: []segue.ShardID{7, 9}, Index: 11, FromInc: 2, ToInc: 3, Manifest: []byte{1},
 		}},
-		"welcome":        {wire.Welcome, &WelcomeBody{Session: 5, Shards: []segue.ShardID{7}, Index: 12, Manifest: []byte{2}, Refused: "no"}},
-		"roster":         {wire.Roster, &rosterBody{5, 7, []string{"donor/1", "donor/2"}, true, nil}},
-		"roster-passive": {wire.Roster, &rosterBody{5, 7, nil, false, []passiveBody{{"donor/1", 7, true, true}}}},
-		"ping":           {wire.Ping, &PingBody{Received: 70000}},
-		"resume":         {wire.Resume, &ResumeBody{Session: 5, Received: 70000, Refused: "no"}},
+		"welcome":         {wire.Welcome, &WelcomeBody{Session: 5, Shards: []segue.ShardID{7}, Index: 12, Manifest: []byte{2}, Refused: "no"}},
+		"roster":          {wire.Roster, &rosterBody{5, 7, []string{"donor/1", "donor/2"}, true, nil, 0, 0}},
+		"roster-passive":  {wire.Roster, &rosterBody{5, 7, nil, false, []passiveBody{{"donor/1", 7, true, true}}, 0, 0}},
+		"roster-position": {wire.Roster, &rosterBody{5, 7, nil, false, nil, 11, 300}},
+		"ping":            {wire.Ping, &PingBody{Received: 70000}},
+		"resume":          {wire.Resume, &ResumeBody{Session: 5, Received: 70000, Refused: "no"}},
 	} {
 		b, err := AppendBody(nil, f.typ, f.body)
 		if err != nil {

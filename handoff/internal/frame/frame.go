@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/view"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -124,6 +125,8 @@ type Frame struct {
 	Block  *Block       // block, checked, take, taken
 
 	Idle time.Duration // flip, swapback: how long the process has been unused, 0 if unknown
+
+	Position coverage.Position // roster, result, mirror: the sender's last write to the shard
 }
 
 // A Passive is a process that moves without its state, which is in the shared store.
@@ -165,3 +168,6 @@ const IDLogVersion = 4
 
 // IdleVersion is the first protocol version whose cutovers carry idle times.
 const IdleVersion = 8
+
+// PositionVersion is the first protocol version whose frames carry positions.
+const PositionVersion = 9

@@ -36,6 +36,8 @@ type (
 		Names   []string        `msgpack:"n"`
 		More    bool            `msgpack:"m"` // another part follows
 		Passive []passiveBody   `msgpack:"p,omitempty"`
+		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position; from PositionVersion on
+		Writes  uint64          `msgpack:"w,omitempty"`
 	}
 	passiveBody struct {
 		Process   string `msgpack:"p"`
@@ -82,6 +84,8 @@ type (
 		Reply   record.Reply    `msgpack:"a"`
 		Record  []byte          `msgpack:"r"` // empty for a read and a duplicate
 		Base    uint64          `msgpack:"b,omitempty"`
+		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position; from PositionVersion on
+		Writes  uint64          `msgpack:"w,omitempty"`
 	}
 	mirrorBody struct {
 		Session segue.SessionID `msgpack:"s"`
@@ -94,6 +98,8 @@ type (
 		Reply   record.Reply    `msgpack:"a"`
 		Record  []byte          `msgpack:"r"`
 		Base    uint64          `msgpack:"b,omitempty"`
+		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position; from PositionVersion on
+		Writes  uint64          `msgpack:"w,omitempty"`
 	}
 	// The payload of DEATH, SWAPBACK and CONFIRM.
 	versionBody struct {

@@ -1,6 +1,9 @@
 package frame
 
-import "github.com/segue-cluster/segue/internal/wire"
+import (
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/wire"
+)
 
 // maxRosterPart bounds the names, and the passive processes, of one roster frame.
 const maxRosterPart = 1000
@@ -9,7 +12,10 @@ func appendRoster(dst []byte, f *Frame) ([]byte, error) {
 	names, passive := f.Names, f.Passive
 
 	for {
-		part := rosterBody{Session: f.Session, Shard: f.Shard, Names: names[:min(len(names), maxRosterPart)]}
+		part := rosterBody{
+			Session: f.Session, Shard: f.Shard, Names: names[:min(len(names), maxRosterPart)],
+			Epoch: f.Position.Epoch, Writes: f.Position.Writes,
+		}
 		for _, p := range passive[:min(len(passive), maxRosterPart)] {
 			part.Passive = append(part.Passive, passiveBody{p.Process.String(), p.Ver, p.Remembers, p.Messages})
 		}
@@ -29,6 +35,7 @@ func appendRoster(dst []byte, f *Frame) ([]byte, error) {
 func decodeRoster(payload []byte) (Frame, error) {
 	b, err := DecodeBody[rosterBody](wire.Roster, payload)
 	f := Frame{Kind: KindRoster, Session: b.Session, Shard: b.Shard, Names: b.Names, More: b.More}
+	f.Position = coverage.Position{Epoch: b.Epoch, Writes: b.Writes}
 
 	for _, p := range b.Passive {
 		named, err := withProcess(Frame{Kind: KindRoster}, p.Process, err)

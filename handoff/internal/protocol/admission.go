@@ -34,7 +34,7 @@ func (r *Replica) Admitted() bool {
 func (r *Replica) stated() coverage.Coverage {
 	c := coverage.Coverage{
 		Keys: r.census, Lacks: slices.Concat(r.apartNames(), r.gate.deferred.Missing),
-		Unlisted: r.gate.deferred.Unlisted, Lost: r.losses.names(),
+		Unlisted: r.gate.deferred.Unlisted, Lost: r.losses.names(), Position: r.position,
 	}
 
 	if r.disk.apart != (segue.Address{}) {

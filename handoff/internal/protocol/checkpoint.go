@@ -115,6 +115,7 @@ func (r *Replica) restore(at Moment, out *Effects) {
 
 	stated := r.gate.saved.Coverage
 	stated.Lacks = slices.Clone(stated.Lacks)
+	r.position = r.position.Latest(stated.Position)
 	ended := slices.Sorted(slices.Values(stated.Ended))
 
 	for i := range r.gate.saved.Processes {

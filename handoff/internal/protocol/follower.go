@@ -107,7 +107,7 @@ func (r *Replica) update(f *follower, p *process, c *call, res *Ran, out *Effect
 		f.setProgress(p, f.progress(p).confirmed, res.Record.Hash)
 		out.send(&frame.Frame{
 			Kind: frame.KindMirror, Shard: r.cfg.Shard, Session: f.link, Process: p.addr, Reply: res.kept(), Ver: p.ver,
-			Record: res.Record, Exists: res.Exists, Request: record.Request{Client: c.req.Client, N: c.req.N},
+			Record: res.Record, Exists: res.Exists, Request: record.Request{Client: c.req.Client, N: c.req.N}, Position: r.position,
 		})
 
 		return

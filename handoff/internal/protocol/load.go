@@ -64,6 +64,8 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 
 	probeLoaded(r, l)
 
+	r.position = r.position.Latest(l.Coverage.Position)
+
 	// The store may have a process that the memory has dropped. The census stays, so an audit still reports the drop.
 	r.disk.current = r.disk.current && r.accounted()
 

@@ -206,6 +206,7 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 	existed := p.exists
 	r.setExists(p, f.Exists)
 	p.ver, p.lost = f.Ver, p.lost && !f.Exists
+	r.position = r.position.Latest(f.Position)
 
 	if p.mode == Delegated {
 		r.changed(p)

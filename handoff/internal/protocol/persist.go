@@ -58,6 +58,8 @@ func TakeWrites(r *Replica) []Write {
 
 func (r *Replica) write(w Write) {
 	w.Shard, w.Epoch = r.cfg.Shard, r.disk.epoch
+	w.Position = r.position
+
 	if !r.holds(ruleSyncBeforeRelease) {
 		w.wait = waitNone
 	}

@@ -132,6 +132,8 @@ type Replica struct {
 	gate   gate
 	losses losses
 
+	position coverage.Position // the last write that the copy in memory has
+
 	confirmsLosses bool   // see [ConfirmLosses]
 	inUse          bool   // owner: the cluster knows that the shard has processes
 	announcing     uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
@@ -194,7 +196,7 @@ func (r *Replica) become(q Role) {
 	}
 
 	if q == Idle || q == Forwarding || r.role == Forwarding {
-		r.census = coverage.Census{}
+		r.census, r.position = coverage.Census{}, coverage.Position{}
 		r.gate = gate{saved: r.gate.saved}
 		r.losses.unlisted = false
 	}

@@ -409,7 +409,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 		}
 	}
 
-	r.send(frame.Frame{Kind: frame.KindRoster, Names: names, Passive: r.listPassive()}, out)
+	r.send(frame.Frame{Kind: frame.KindRoster, Names: names, Passive: r.listPassive(), Position: r.position}, out)
 	r.delegatePassive(out)
 	r.emptied(out)
 	out.add(Effect{Kind: EffectFlipping, Session: f.Session})
@@ -429,7 +429,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 // it knows all processes from then on.
 func (r *Replica) emptied(out *Effects) {
 	if r.role == Flipping && r.source.local == 0 && (!r.session.Pair || r.disk.peerEchoes()) {
-		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, r.shared(), out)
+		r.sendBarred(frame.Frame{Kind: frame.KindRoster, Position: r.position}, r.shared(), out)
 	}
 }
 

@@ -77,6 +77,7 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 	switch f.Kind {
 	case frame.KindRoster:
 		r.target.whole = r.target.rostered && len(f.Names) == 0 // a second, empty roster means that every process was sent
+		r.position = r.position.Latest(f.Position)
 		r.target.expect(f.Names...)
 		r.passiveFromSource(f.Passive, at)
 		r.target.rostered = !f.More
@@ -298,6 +299,7 @@ func (r *Replica) result(p *process, c *call, res *Ran, out *Effects) {
 
 	if c.numbered() {
 		f.Record, f.Exists = res.Record, res.Exists
+		f.Position = r.position
 		p.flip = res.Record.Hash
 		f.Request = record.Request{Client: c.req.Client, N: c.req.N}
 	}

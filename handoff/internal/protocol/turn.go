@@ -256,6 +256,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	if c.numbered() { // a read is neither mirrored nor stored, so it must not end a process
 		r.setExists(p, res.Exists)
 		p.ver++
+		r.position = r.position.Next(r.view.Epoch)
 		p.damage = intact // after a panic, only an operator's write can succeed, and it replaces the state
 	}
 

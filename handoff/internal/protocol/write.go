@@ -105,6 +105,9 @@ type Write struct {
 	Home  segue.ShardID // the shard whose keys are written, which differs for a quarantined process; set by the driver
 	Epoch segue.Epoch
 
+	// Position is that of the replica. An embedded store keeps it with each change of a process, and with the marker.
+	Position coverage.Position
+
 	Process segue.Address
 	Ver     uint64
 	Data    []byte // owned by the receiver

@@ -48,6 +48,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		size += j.written()
 	}
 
+	w.markPositions(group)
 	w.oldest.Store(group[0].queued)
 	defer w.oldest.Store(0)
 
@@ -214,6 +215,11 @@ func (w *Writer) batches(group []job) []store.Batch {
 			b.Ops = append(appendOps(b.Ops, &j.Write), w.putAuditor())
 		default:
 			b.Ops = appendOps(b.Ops, &j.Write)
+		}
+
+		if j.positions {
+			b := &batches[len(batches)-1]
+			b.Ops = append(b.Ops, putLastWrite(j.Position))
 		}
 	}
 

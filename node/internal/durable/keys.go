@@ -23,6 +23,7 @@ import (
 //	p ADDRESS 0 c PART           its further parts, of any size; see [layouts]
 //	p ADDRESS 0 k SESSION N PART the chunks that precede it
 //	p ADDRESS 0 u VERSION PART   updates
+//	w                            in an embedded store, the epoch and the writes of the copy's position
 //
 // and metaShard, a reserved shard for the store's metadata, has
 //
@@ -41,6 +42,7 @@ const (
 	auditorKey    = "o"
 	processPrefix = "p"
 	processEnd    = "q"
+	lastWriteKey  = "w"
 
 	classIdle   = 'i'
 	classPart   = 'c'
@@ -145,7 +147,7 @@ func clearShard(ops []store.Op, keep []segue.Address, proof disposal.Proof) []st
 
 	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)),
 		store.Delete([]byte(auditorKey)), deleteIdleTimes())
-	ops = append(ops, deleteCoverage())
+	ops = append(ops, deleteCoverage(), store.Delete([]byte(lastWriteKey)))
 	from := []byte(processPrefix)
 
 	for _, addr := range keep {

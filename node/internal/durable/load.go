@@ -134,6 +134,12 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 		return err
 	}
 
+	if load.Process == (segue.Address{}) {
+		if l.Coverage.Position, err = w.lastWrite(ctx, load.Home); err != nil {
+			return err
+		}
+	}
+
 	l.Rewound, err = w.audit(ctx, load)
 	if l.Rewound && lineage.Unused && len(l.Processes) == 0 {
 		l.Rewound, l.Marker = false, handoff.MarkerAbsent // there was nothing to lose

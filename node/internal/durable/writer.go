@@ -134,6 +134,7 @@ type job struct {
 	vouches   bool        // the job records that this incarnation has checked the shard for a rewind
 	enrols    bool        // the job registers this incarnation in the store again, after a rewind
 	probes    bool        // the job is a flush that also checks the store for a rewind
+	positions bool        // the job also stores the position of its shard
 }
 
 // hasShard reports whether the job writes to a shard of processes.
