@@ -251,7 +251,7 @@ func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
 		return err
 	}
 
-	if err := c.awaitOwners(req); err != nil {
+	if err := c.awaitOwners(ctx, req); err != nil {
 		return err
 	}
 

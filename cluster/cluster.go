@@ -74,6 +74,9 @@ type Cluster struct {
 	cutOff    atomic.Bool // as a stopping leader, this node fenced a member that may still be running
 	resigned  atomic.Bool // Resign was called, so being fenced is expected and not fatal
 
+	departing atomic.Bool // the drain has ended, and this node asks to be removed
+	withdrawn atomic.Bool // Withdraw was called, so being fenced does not stop it from saving its copies
+
 	resignFailed atomic.Bool // Resign gave up, so the leader may have changed this node's vote unnoticed
 
 	metaMu   sync.Mutex    // keeps older gossip metadata from replacing newer
@@ -82,8 +85,9 @@ type Cluster struct {
 
 	unformed atomic.Pointer[error] // why this leader has not written the log entry that creates the cluster
 
-	leaveMu sync.Mutex // guards the field below
+	leaveMu sync.Mutex // guards the fields below
 	leaving map[segue.NodeID]time.Time
+	drains  drains
 
 	// A request to leave wakes the leader's loops.
 	wakeVoters, wakeDuties chan struct{}
@@ -444,7 +448,7 @@ func (c *Cluster) onApplied(t *ownership.Table, at time.Time) {
 	c.phase.follow(t, joins, at.UnixMilli(), c.cfg.Clock())
 
 	inc := segue.Incarnation(c.inc.Load())
-	if inc != 0 && !t.Live(c.id, inc) && !c.resigned.Load() {
+	if inc != 0 && !t.Live(c.id, inc) && !c.resigned.Load() && !c.withdrawn.Load() {
 		if _, still := t.Members[c.id]; still {
 			c.onFatal(fmt.Errorf("node %s, incarnation %d, was fenced by the cluster: %w", c.id, inc, segue.ErrFenced))
 		}

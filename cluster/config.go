@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // Defaults of [Config].
@@ -116,6 +117,9 @@ type Config struct {
 	// Kept returns an earlier incarnation of this node and the shards that it saved on disk. The leader gives this
 	// node those shards that have had no other owner since. Kept may block until ctx is done. Optional.
 	Kept func(ctx context.Context) (segue.Incarnation, []segue.ShardID)
+	// Standings describes the copies on this node's disk that the leader may choose: those of Kept, and those that
+	// it has as a former mirror. It is called after Kept and must not block. Optional.
+	Standings func() map[segue.ShardID]coverage.Standing
 	// Checkpointed returns the latest incarnation whose checkpoint this node holds, 0 for
 	// none. It is called before the node joins and must not block. Optional.
 	Checkpointed func() segue.Incarnation

@@ -21,6 +21,8 @@ type orphanWatch struct {
 	ended bool // the owner is fenced, or its node has joined as a new incarnation
 	since time.Time
 
+	former segue.Incarnation // its former mirror
+
 	mirror   segue.Incarnation // the assigned mirror
 	renewals int               // lease renewals by that mirror
 	counted  int64             // when the last renewal was counted, by Config.Clock
@@ -120,9 +122,10 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 		}
 
 		o, mirror := w.orphans[id], t.Members[s.AssignedMirror]
+		former := w.c.machine.FormerMirror(id)
 
-		if ended := !t.Live(s.Owner, s.OwnerInc); o.epoch != s.Epoch || o.ended != ended {
-			o = orphanWatch{epoch: s.Epoch, ended: ended, since: time.Now()}
+		if ended := !t.Live(s.Owner, s.OwnerInc); o.epoch != s.Epoch || o.ended != ended || o.former != former.Inc {
+			o = orphanWatch{epoch: s.Epoch, ended: ended, since: time.Now(), former: former.Inc}
 		}
 
 		switch {
@@ -139,7 +142,7 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 			Orphaned: time.Since(o.since), ProfileFresh: o.renewals >= freshAfter,
 		}
 
-		if former := w.c.machine.FormerMirror(id); former.OwnerInc == s.OwnerInc {
+		if former.OwnerInc == s.OwnerInc {
 			known.FormerMirror, known.PartialMirror = former.Node, former.Partial
 		}
 
@@ -178,6 +181,9 @@ func (c *Cluster) evidenceOf(m *ownership.Member) succession.Member {
 	known.Crashed = c.leases.Dead(m)
 	known.Abandoned = known.Abandoned || c.leases.Evicted(m) // the eviction is recorded first
 	known.Offer, known.Heard = c.leases.reports.offer(m)
+
+	reported := c.profiles.of(m)
+	known.Withdrawn, known.Offer.Standings = reported.Withdrawn, reported.Standings
 
 	return known
 }

@@ -286,7 +286,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.deferUnmirroring(t, rollout.Step(t, now)); len(cmds) > 0 {
+	if cmds := w.deferUnmirroring(t, rollout.Step(t, now)); len(cmds) > 0 || w.c.gathering(t) {
 		return cmds
 	}
 

@@ -118,6 +118,8 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 		return err
 	}
 
+	c.departing.Store(true)
+
 	for began := time.Now(); ; {
 		why := c.askToLeave(ctx, inc)
 
@@ -247,16 +249,20 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 }
 
 // memberStays reports whether the table has another member that is neither fenced nor draining.
-func (c *Cluster) memberStays() bool {
-	stays := false
-
-	c.machine.View(func(t *ownership.Table) {
-		for id, m := range t.Members {
-			stays = stays || (id != c.id && !m.Fenced && !m.Draining)
-		}
-	})
+func (c *Cluster) memberStays() (stays bool) {
+	c.machine.View(func(t *ownership.Table) { stays = staysBeside(t, c.id) })
 
 	return stays
+}
+
+func staysBeside(t *ownership.Table, node segue.NodeID) bool {
+	for id, m := range t.Members {
+		if id != node && !m.Fenced && !m.Draining {
+			return true
+		}
+	}
+
+	return false
 }
 
 // peerIsJoining reports whether gossip sees a node that has just started or restarted, and has not joined yet.
@@ -287,14 +293,10 @@ func (c *Cluster) drained(ctx context.Context) error {
 		nobody := false
 
 		err := c.machine.Until(ctx, func(t *ownership.Table) bool {
-			mine := false
-			for _, s := range t.All() {
-				mine = mine || s.Owner == c.id
-			}
+			needed := membership.Needed(t, c.id)
+			nobody = needed && len(placement.Eligible(t, placement.Any)) == 0
 
-			nobody = mine && len(placement.Hosts(t, placement.Any)) == 0
-
-			return nobody || !membership.Needed(t, c.id)
+			return nobody || !needed
 		})
 
 		switch {
@@ -320,18 +322,22 @@ func (c *Cluster) release(node segue.NodeID, inc segue.Incarnation) (*leaveBody,
 		return nil, segue.ErrNoLeader
 	}
 
-	member, free := false, false
+	var member, free, together bool
 
 	c.machine.View(func(t *ownership.Table) {
 		m := t.Members[node]
 		member, free = m.Inc == inc, m.Draining && !membership.Needed(t, node)
+		together = !staysBeside(t, node) || c.gathering(t)
 	})
 
-	if member && !free {
-		return &leaveBody{Why: "it still has shards, mirrors or sessions"}, nil
-	}
-
 	inRaft := c.inRaft(node)
+
+	switch {
+	case member && !free:
+		return &leaveBody{Why: "it still has shards, mirrors or sessions"}, nil
+	case member && inRaft && together:
+		return &leaveBody{Why: "all members may be stopping, so it keeps its vote"}, nil
+	}
 
 	c.leaveMu.Lock()
 	defer c.leaveMu.Unlock()
@@ -378,8 +384,15 @@ func (c *Cluster) leavers() map[segue.NodeID]time.Time {
 }
 
 // forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
-// theirs.
+// theirs, and their drains are not new.
 func (c *Cluster) forgetLeavers() {
+	c.machine.View(func(t *ownership.Table) {
+		c.leaveMu.Lock()
+		defer c.leaveMu.Unlock()
+
+		c.drains.observe(t)
+	})
+
 	c.leaveMu.Lock()
 	defer c.leaveMu.Unlock()
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -21,6 +22,9 @@ const repeatProfileAfter = 10 * time.Second
 type profileBody struct {
 	Inc     segue.Incarnation `msgpack:"i"`
 	Profile ownership.Profile `msgpack:"p"`
+
+	Withdrawn bool                                `msgpack:"w,omitempty"` // see [Cluster.Withdraw]
+	Standings map[segue.ShardID]coverage.Standing `msgpack:"s,omitempty"` // see [Config].Standings
 }
 
 // profileReceipt identifies a profile that a leader has acknowledged.
@@ -28,6 +32,9 @@ type profileReceipt struct {
 	leader  segue.NodeID
 	term    uint64
 	profile ownership.Profile
+
+	withdrawn bool
+	offering  bool // the report had standings
 }
 
 // profiles holds the profiles that members reported to this node as their leader.
@@ -56,9 +63,16 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Time{}
 	}
 
-	receipt := profileReceipt{leader: leader, term: c.raft.Term(), profile: c.cfg.Profile()}
-	if receipt != c.profiles.sent {
-		err := c.ask(ctx, leader, opProfile, &profileBody{Inc: c.Inc(), Profile: receipt.profile}, nil)
+	body := &profileBody{Inc: c.Inc(), Profile: c.cfg.Profile(), Withdrawn: c.withdrawn.Load()}
+	if c.cfg.Standings != nil {
+		body.Standings = c.cfg.Standings()
+	}
+
+	receipt := profileReceipt{
+		leader: leader, term: c.raft.Term(), profile: body.Profile, withdrawn: body.Withdrawn, offering: len(body.Standings) > 0,
+	}
+	if receipt != c.profiles.sent || receipt.offering {
+		err := c.ask(ctx, leader, opProfile, body, nil)
 		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader running Segue 0.1.0 does not use profiles
 			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // it may have arrived
 
@@ -91,11 +105,24 @@ func (p *profiles) record(from segue.NodeID, request []byte) error {
 		p.reported = map[segue.NodeID]profileBody{}
 	}
 
-	if b.Inc >= p.reported[from].Inc {
+	if former := p.reported[from]; b.Inc >= former.Inc {
+		b.Withdrawn = b.Withdrawn || (former.Withdrawn && b.Inc == former.Inc) // an earlier report may arrive late
 		p.reported[from] = b
 	}
 
 	return nil
+}
+
+// of returns the last report of a member.
+func (p *profiles) of(m *ownership.Member) profileBody {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if b := p.reported[m.Node]; b.Inc == m.Inc {
+		return b
+	}
+
+	return profileBody{}
 }
 
 // annotate returns a view of t with the profiles of its current members, and drops those

@@ -113,8 +113,9 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 	}
 
 	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a
-	// loss.
-	if err := c.ask(ctx, leader, opRenew, c.renewal(ctx), nil); err != nil && !errors.Is(err, segue.ErrFenced) {
+	// loss. A suspended node gets no lease.
+	err := c.ask(ctx, leader, opRenew, c.renewal(ctx), nil)
+	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !c.withdrawn.Load()) {
 		return err
 	}
 

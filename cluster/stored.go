@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,28 +45,32 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 }
 
 // awaitOwners delays the Join of a restarted mirror until each owner that it mirrored has renewed its lease or
-// been suspended. The Join ends the mirroring, and the mirror's copy on disk can replace a dead owner's only if
-// the log shows that the owner stopped serving first; see [succession.MirroredOwners]. There is no wait for an
-// owner that is itself rejoining, because it resumes from its own disk. This check runs on the leader.
-func (c *Cluster) awaitOwners(req *ownership.Join) error {
-	var owners []ownership.Member
-
-	c.machine.View(func(t *ownership.Table) { owners = succession.MirroredOwners(t, req.Node) })
-
+// been suspended. The Join ends the mirroring, and the mirror's copy on disk can replace the owner's only if
+// the log shows that the owner stopped serving first; see [succession.MirroredOwners]. An owner that is itself
+// rejoining has ended, and is suspended at once. This check runs on the leader.
+func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait error) {
 	former := c.record(req.Node)
 	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
 
-	for _, owner := range owners {
-		if !c.leases.RenewedSince(&owner, asked) && !c.rejoins(&owner) {
-			return fmt.Errorf("checking whether %s, whose shards this node mirrored, is running: %w", owner.Name, segue.ErrRetry)
+	err := c.enact(ctx, func(t *ownership.Table) (cmds []ownership.Command) {
+		for _, owner := range succession.MirroredOwners(t, req.Node, c.absences.of(&former).checkpointed) {
+			switch {
+			case c.leases.RenewedSince(&owner, asked):
+			case c.rejoins(&owner):
+				cmds = append(cmds, suspension(t, &owner, succession.Aborts(t, owner.Node, new(c.evidenceOf(&owner))))...)
+			default:
+				wait = fmt.Errorf("checking whether %s, whose shards this node mirrored, is running: %w", owner.Name, segue.ErrRetry)
+			}
 		}
-	}
 
-	return nil
+		return cmds
+	})
+
+	return cmp.Or(err, wait)
 }
 
 // MirroredBy returns the former incarnation of this node that was still a shard's mirror when the given owner
-// stopped serving, and so stored all its acknowledged writes, or 0. It may be called within [Cluster.Table].
+// stopped serving, and so has all its acknowledged writes, or 0. It may be called within [Cluster.Table].
 func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue.Incarnation {
 	if former := c.machine.FormerMirror(shard); former.Node == c.id && former.OwnerInc == owner {
 		return former.Inc

@@ -4,8 +4,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// suspend returns the commands that suspend hosts whose leases have expired, and resume those that are in contact
-// again.
+// suspend returns the commands that suspend hosts which have withdrawn or whose leases have expired, and resume those
+// that are in contact again.
 func (w *work) suspend(t *ownership.Table) []ownership.Command {
 	var (
 		cmds  []ownership.Command
@@ -17,6 +17,8 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 
 		switch {
 		case m.Fenced || !m.Hosting:
+		case w.c.profiles.of(&m).Withdrawn && (m.Suspended || partnered(t, id)):
+			cmds = append(cmds, suspendWithdrawn(t, &m)...)
 		case m.Suspended: // may be this node, suspended by a former leader
 			if w.c.leases.Readmit(&m, w.c.leases.now()) {
 				cmds = append(cmds, readmit(t, &m))

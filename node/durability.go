@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/durable"
 	"github.com/segue-cluster/segue/store"
@@ -247,4 +248,24 @@ func (n *Node) offer(ctx context.Context) (segue.Incarnation, []segue.ShardID) {
 	}
 
 	return inc, shards
+}
+
+// standings describes the copies that this node can resume. A checkpoint leaves out passive processes, so beside an
+// embedded store it counts only for the shards that are complete there.
+func (n *Node) standings() map[segue.ShardID]coverage.Standing {
+	saved := n.restorer.Standings()
+
+	w := n.storage.writer
+	if w == nil || w.Policy.Storage != ownership.StorageLocal {
+		return saved
+	}
+
+	stored := w.Standings()
+	for id := range stored {
+		if standing, checkpointed := saved[id]; checkpointed {
+			stored[id] = standing
+		}
+	}
+
+	return stored
 }

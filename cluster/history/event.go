@@ -210,7 +210,12 @@ func (n *eventBuilder) standing(cmd ownership.Command) {
 		n.say(MemberGivenUp, "%s was fenced: %s", n.Node, c.Reason)
 	case ownership.Suspend:
 		n.Node = n.name(c.Node)
-		n.say(MemberSuspended, "%s lost its lease; its unmirrored shards are unavailable", n.Node)
+
+		if n.t.Members[c.Node].Draining {
+			n.say(MemberSuspended, "%s stopped serving during its drain; its unmirrored shards are unavailable", n.Node)
+		} else {
+			n.say(MemberSuspended, "%s lost its lease; its unmirrored shards are unavailable", n.Node)
+		}
 	case ownership.Resume:
 		n.Node = n.name(c.Node)
 		if len(n.t.AbortHandoffs(c.Node)) > 0 { // the leader also resumes a dead source, to abort its handoffs

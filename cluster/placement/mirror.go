@@ -173,8 +173,12 @@ func blocksRejoin(t *ownership.Table, home *ownership.Shard) bool {
 }
 
 // Unmirror returns the commands that end the mirrors of some shards, one for each session that
-// created any. Shards with an open session are skipped.
+// created any. Shards with an open session are skipped. While all hosts are stopping, every mirror stays.
 func Unmirror(t *ownership.Table, which func(s *ownership.Shard) bool) []ownership.Command {
+	if len(Eligible(t, Any)) == 0 {
+		return nil
+	}
+
 	ends := map[segue.SessionID][]segue.ShardID{}
 
 	for i := range t.Shards {

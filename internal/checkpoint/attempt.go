@@ -68,15 +68,20 @@ func (d *Dir) forgetAttempt(inc segue.Incarnation) error {
 	return fsync.Dir(d.path)
 }
 
-// Inherit keeps a saved shard current if all its owners since the checkpoint ended during a restore. The owners
-// are listed from the present one backwards. Call it before [Dir.Resolve].
-func (d *Dir) Inherit(id segue.ShardID, owners []segue.Incarnation) {
+// Inherit keeps a saved shard current if its writer was the owner or that owner's former mirror, and all owners since
+// ended during a restore. The owners are listed from the present one backwards. Call it before [Dir.Resolve].
+func (d *Dir) Inherit(id segue.ShardID, owners []segue.Incarnation, former FormerMirror) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	for _, inc := range owners {
-		if i := slices.IndexFunc(d.files, func(f *file) bool { return f.inc == inc }); i >= 0 {
-			d.files[i].heirs[id] = owners[0]
+	for n, inc := range owners {
+		if i := slices.IndexFunc(d.files, func(f *file) bool { return f.inc == inc || f.inc == former(id, inc) }); i >= 0 {
+			f := d.files[i]
+			f.heirs[id] = owners[0]
+
+			if n == 0 && f.inc != inc {
+				f.mirrored[id] = true
+			}
 
 			return
 		}

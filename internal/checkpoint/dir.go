@@ -49,6 +49,8 @@ type file struct {
 	heirs   map[segue.ShardID]segue.Incarnation // see Inherit
 	current map[segue.ShardID]bool              // see UsedShard
 	settled []UsedShard
+
+	mirrored map[segue.ShardID]bool // shards whose heir is another node, of which inc was the mirror
 }
 
 // holder returns the owner under which a saved shard is current.
@@ -130,6 +132,7 @@ func (d *Dir) load(path string) error {
 
 	f := &file{path: path, inc: inc, pending: make(map[segue.ShardID]Shard, len(shards))}
 	f.heirs, f.current = map[segue.ShardID]segue.Incarnation{}, map[segue.ShardID]bool{}
+	f.mirrored = map[segue.ShardID]bool{}
 
 	for _, s := range shards {
 		f.pending[s.ID] = s
@@ -184,7 +187,9 @@ func (d *Dir) Offer() (segue.Incarnation, []segue.ShardID) {
 
 	for _, f := range d.files {
 		for id := range f.pending {
-			owned[f.holder(id)] = append(owned[f.holder(id)], id)
+			if !f.mirrored[id] {
+				owned[f.holder(id)] = append(owned[f.holder(id)], id)
+			}
 		}
 	}
 
@@ -233,7 +238,7 @@ func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) 
 	for _, f := range d.files {
 		switch s, pending := f.pending[id]; {
 		case !pending:
-		case owner == Owner{Node: d.node, Inc: f.holder(id)}:
+		case owner.Inc == f.holder(id) && (owner.Node == d.node || f.mirrored[id]):
 			f.current[id] = true
 		default:
 			f.settle(id)

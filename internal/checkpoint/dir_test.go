@@ -121,7 +121,7 @@ func TestInheritOnlyFromOwnersThatNeverServed(t *testing.T) {
 		{[]segue.Incarnation{20, 0}, 10},      // unknown
 	} {
 		d := open()
-		d.Inherit(0, c.owners)
+		d.Inherit(0, c.owners, func(segue.ShardID, segue.Incarnation) segue.Incarnation { return 0 })
 
 		if got, _ := d.Offer(); got != c.want {
 			t.Errorf("after the owners %v, the shard is offered for incarnation %d, want %d", c.owners, got, c.want)

@@ -24,7 +24,9 @@ func Regroup(saved map[segue.ShardID]Shard, shards uint32, quarantined map[segue
 			continue
 		}
 
-		if home, held := saved[segue.ShardOf(addr, shards)]; held && quarantined[id] != addr {
+		// A process that was moving may have run on another node since, and rejoined the shard that this one mirrored.
+		home, held := saved[segue.ShardOf(addr, shards)]
+		if held && quarantined[id] != addr && (!home.Stated().Mirror || s.Stated().Session == 0) {
 			saved[home.ID] = home.with(&s)
 			delete(saved, id)
 		}

@@ -7,6 +7,7 @@ package coverage
 import (
 	"slices"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -35,6 +36,11 @@ type Coverage struct {
 
 	// Process is set if the copy is that of one quarantined process.
 	Process string `msgpack:"p,omitempty"`
+
+	// These describe the checkpoint of a node that was not simply the owner. A session after Session, the last that the
+	// node knew, shows that the shard has gone on without this copy.
+	Mirror  bool            `msgpack:"m,omitempty"`
+	Session segue.SessionID `msgpack:"s,omitempty"`
 
 	// Position is the last write that the copy has.
 	Position Position `msgpack:"w,omitempty"`

@@ -9,7 +9,7 @@ import (
 )
 
 // A FormerMirror is a mirror that was fenced or restarted after its owner had stopped serving. The
-// owner has acknowledged nothing since, so what the mirror has stored is still current.
+// owner has acknowledged nothing since, so the mirror's store or checkpoint is still current.
 type FormerMirror struct {
 	Node     segue.NodeID      `msgpack:"n"`
 	Inc      segue.Incarnation `msgpack:"i"`
@@ -56,7 +56,7 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		case s.Session.ID != 0: // the new session's target may overwrite the former mirror's stored copy
 			delete(next, c.Shard)
 		case was.Session == 0 || s.Mirror.Session != 0 || m.table.Serves(s.Owner, s.OwnerInc):
-		case m.OwnerStorage(s) == ownership.StorageLocal:
+		default:
 			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
 		}
 	}

@@ -34,7 +34,7 @@ func (d *decider) ownerCopy(o *orphan) prospect {
 		return absent
 	}
 
-	return offers(&m, &known, o)
+	return offers(&m, slices.Contains(known.Offer.Shards, o.id))
 }
 
 // mirrorCopy returns the prospect of the node that was the shard's mirror before it restarted.
@@ -47,30 +47,54 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 		// The epoch predates a recovery from quorum loss, which may have dropped an entry that ended the mirror.
 		// The mirror's copy may therefore be stale.
 		return absent
-	case member && d.t.Awaited(m.Node):
+	case !member || m.Storage() != o.known.Storage: // a copy is complete only beside the store that it was made with
+		return absent
+	case d.t.Awaited(m.Node):
 		return awaited
-	case !member || m.Fenced:
+	case m.Fenced:
 		return absent
 	case !known.Heard || known.Offer.Inc == Unknown:
 		return announced
 	}
 
-	return offers(&m, &known, o)
+	_, described := known.Offer.Standings[o.id]
+
+	return offers(&m, described || slices.Contains(known.Offer.Shards, o.id))
+}
+
+// standings returns how the owner's node and the former mirror describe their copies.
+func (d *decider) standings(o *orphan) (own, mirrored coverage.Standing) {
+	return d.ev.Members[o.Owner].Offer.Standings[o.id], d.ev.Members[o.known.FormerMirror].Offer.Standings[o.id]
+}
+
+// mirrorIsBetter compares the two copies. An owner's node that describes none runs an older version, and keeps its shard.
+func (d *decider) mirrorIsBetter(o *orphan) bool {
+	own, mirrored := d.standings(o)
+	_, described := d.ev.Members[o.Owner].Offer.Standings[o.id]
+
+	return described && !o.known.PartialMirror && mirrored.Better(own)
+}
+
+// mayBeOutdone reports whether the owner's offer waits for that of a former mirror which has just restarted.
+func (d *decider) mayBeOutdone(o *orphan) bool {
+	own, _ := d.standings(o)
+
+	return !own.Final && o.known.Orphaned < d.ev.ReleaseWait
 }
 
 // admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's.
-func admitsMirror(o *orphan, own prospect) bool {
+func (d *decider) admitsMirror(o *orphan, own prospect) bool {
 	var stated coverage.Coverage
-	if o.known.PartialMirror {
+	if _, mirrored := d.standings(o); mirrored.Doubtful || o.known.PartialMirror {
 		stated.Unlisted = coverage.NotReceived
 	}
 
 	return coverage.Admit(coverage.Log{Awaited: own != absent}, &stated, coverage.Found{}).Outcome != coverage.Wait
 }
 
-func offers(m *ownership.Member, known *Member, o *orphan) prospect {
+func offers(m *ownership.Member, listed bool) prospect {
 	switch {
-	case !slices.Contains(known.Offer.Shards, o.id):
+	case !listed:
 		return absent
 	case m.Draining || !m.Hosting:
 		return announced

@@ -99,6 +99,9 @@ func (d *decider) succeed(o *orphan) {
 	case !recoverable || !d.ev.Members[heir].Leased:
 		// Wait. The heir must hold a lease, because after a stop of all nodes the log names heirs that no longer
 		// run.
+	case d.ev.Members[heir].Withdrawn:
+	case !ended && d.ev.Members[o.Owner].Withdrawn && len(placement.Eligible(d.t, placement.Any)) == 0:
+		// Wait. The heir is stopping too, and a takeover would end the mirror and leave one copy.
 	case d.storeHasMore(o, heir):
 		d.Blocked = append(d.Blocked, o.id)
 	default:
@@ -122,15 +125,16 @@ func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
 	return owner.Storage() == ownership.StorageLocal && d.ownerCopy(o) != absent
 }
 
-// reassign finds an owner for a shard that no node has in memory.
+// reassign finds an owner for a shard that no node has in memory. Of two copies on disk, it takes the better.
 func (d *decider) reassign(o *orphan) {
 	own, mirrored := d.ownerCopy(o), d.mirrorCopy(o)
 
 	switch {
-	case own == offered:
+	case own == offered && mirrored == announced && d.mayBeOutdone(o):
+	case own == offered && (mirrored != offered || !d.mirrorIsBetter(o)):
 		d.give(o, o.Owner, 0)
 	case own == announced:
-	case mirrored == offered && admitsMirror(o, own):
+	case mirrored == offered && (own == offered || d.admitsMirror(o, own)):
 		d.give(o, o.known.FormerMirror, 0)
 	case own == awaited:
 		d.releaseUnused(o)

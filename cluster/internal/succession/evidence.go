@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // Evidence is what a leader knows beside the table. A new leader starts without most of it.
@@ -15,7 +16,7 @@ type Evidence struct {
 	// incarnation.
 	Shards map[segue.ShardID]Shard
 	// ReleaseWait is how long a shard in a shared store waits for a node of its owner's release, before it goes to
-	// a release that was rolled back or may be too old to read it.
+	// a release that was rolled back or may be too old to read it. It also limits the wait for a former mirror's offer.
 	ReleaseWait time.Duration
 }
 
@@ -28,6 +29,8 @@ type Member struct {
 	// Offer is the offer that the member sent with its last lease renewal.
 	Offer Offer
 
+	// Withdrawn is set once the member has stopped serving, to save its copies.
+	Withdrawn bool
 	// Crashed is set if the member is known to have exited without a checkpoint.
 	Crashed bool
 	// Checkpointed is set if the member has announced a checkpoint.
@@ -47,8 +50,10 @@ type Member struct {
 type Offer struct {
 	// Inc is the oldest former incarnation with shards to resume, [Unknown], or 0 for none.
 	Inc segue.Incarnation
-	// Shards are those that Inc owned, and those that the node has as a former mirror.
+	// Shards are those that Inc owned, and some that the node has as a former mirror.
 	Shards []segue.ShardID
+	// Standings describes the owned copies, and all those of a former mirror. Segue 0.5.0 and earlier report none.
+	Standings map[segue.ShardID]coverage.Standing
 }
 
 // Unknown is the value of Offer.Inc while the node cannot tell yet which shards it has stored.
@@ -68,7 +73,7 @@ type Shard struct {
 	// PartialMirror is set if a quarantined process has rejoined the shard since then.
 	PartialMirror bool
 
-	// Orphaned is how long this leader has seen the owner fenced or superseded.
+	// Orphaned is how long this leader has seen the owner fenced or superseded, and the former mirror unchanged.
 	Orphaned time.Duration
 	// ProfileFresh is set if the assigned mirror has reported its profile since the shard was orphaned.
 	ProfileFresh bool

@@ -113,14 +113,15 @@ func databaseReturns(t *ownership.Table, owner segue.NodeID, known *Member) bool
 	return !known.Abandoned || len(others) > 0
 }
 
-// MirroredOwners returns the serving owners with embedded stores whose shards a member mirrors on its own disk.
+// MirroredOwners returns the serving owners whose shards a member has on its own disk, in an embedded store or a checkpoint.
 // The member's next Join ends those mirrors, and must wait until each owner is either known to run or suspended.
 // If an owner is dead, its Suspend then precedes the Join in the log. That order proves that the owner
 // acknowledged no write without the mirror, so the shard can resume from the mirror's disk.
-func MirroredOwners(t *ownership.Table, mirror segue.NodeID) []ownership.Member {
+func MirroredOwners(t *ownership.Table, mirror segue.NodeID, checkpointed bool) []ownership.Member {
 	var owners []ownership.Member
 
-	if ownership.StorageOf(t.Members[mirror].Start) != ownership.StorageLocal {
+	storage := ownership.StorageOf(t.Members[mirror].Start)
+	if storage != ownership.StorageLocal && !checkpointed {
 		return nil
 	}
 
@@ -129,7 +130,7 @@ func MirroredOwners(t *ownership.Table, mirror segue.NodeID) []ownership.Member 
 			continue
 		}
 
-		if owner := t.Members[s.Owner]; owner.Storage() == ownership.StorageLocal && !slices.Contains(owners, owner) {
+		if owner := t.Members[s.Owner]; owner.Storage() == storage && !slices.Contains(owners, owner) {
 			owners = append(owners, owner)
 		}
 	}

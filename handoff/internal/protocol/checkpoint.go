@@ -18,12 +18,12 @@ type Kept struct {
 	Idle    time.Duration   // how long it had been unused, 0 if unknown
 }
 
-// Holds reports whether the shard belongs in this node's checkpoint: the node is its owner, or the source or
-// target of a session that may leave it as the owner. Settled is true if the host has no work in progress for any
+// Holds reports whether the shard belongs in this node's checkpoint: the node has a copy, as its owner or
+// mirror, or as the source or target of a session. Settled is true if the host has no work in progress for any
 // process. Once the driver has stopped and the node has no lease, a settled replica stays settled, and its states
 // include every acknowledged write.
 func (r *Replica) Holds() (holds, settled bool) {
-	if r.role != Owner && !r.role.target() && !r.role.source() {
+	if r.role == Idle || r.role == Forwarding {
 		return false, false
 	}
 
@@ -71,6 +71,11 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 // exclude the passive ones.
 func KeptCoverage(r *Replica) coverage.Coverage {
 	c := r.stated()
+	c.Mirror = r.role == Mirroring
+
+	if r.role != Owner {
+		c.Session = max(r.view.LastSession, r.session.ID)
+	}
 
 	for addr := range r.dir.passive.All() {
 		c.Keys.Remove(addr)
@@ -117,6 +122,10 @@ func (r *Replica) restore(at Moment, out *Effects) {
 	stated.Lacks = slices.Clone(stated.Lacks)
 	r.position = r.position.Latest(stated.Position)
 	ended := slices.Sorted(slices.Values(stated.Ended))
+
+	if stated.Session != 0 && r.view.LastSession > stated.Session && r.view.Recovered {
+		stated.Unlisted = coverage.NotReceived // the node inherited the shard as the target of a session that it never saw
+	}
 
 	for i := range r.gate.saved.Processes {
 		k := &r.gate.saved.Processes[i]

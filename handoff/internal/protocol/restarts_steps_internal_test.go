@@ -241,7 +241,7 @@ func (s *site) restart(x int) {
 		s.exit(x)
 	}
 
-	for _, owner := range leader.MirroredOwners(s.log.Table, nodeID(x)) {
+	for _, owner := range leader.MirroredOwners(s.log.Table, nodeID(x), false) {
 		if s.nodes[1-x].down {
 			s.commit(ownership.Suspend{Node: owner.Node, Inc: owner.Inc})
 		}

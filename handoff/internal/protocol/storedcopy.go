@@ -244,12 +244,12 @@ func (r *Replica) markAllDirty() {
 }
 
 // Settle is called when the node stops serving. It removes the stored marker of unsynced writes, so that the next
-// load reports no loss. A target does so too, since it may already be the owner without knowing. Any further
+// load reports no loss. A target or mirror does so too, since its copy may be the one that is resumed. Any further
 // writes, which a session may still cause, are synchronous.
 func Settle(r *Replica) {
 	r.settled = true
 
-	if (r.owner() || r.role.target()) && r.persists() && r.disk.complete && !r.cfg.Apart {
+	if (r.owner() || r.role.target() || r.role == Mirroring) && r.persists() && r.disk.complete && !r.cfg.Apart {
 		r.disk.unsynced = false
 		r.write(Write{Op: WriteSettled})
 	}

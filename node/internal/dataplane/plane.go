@@ -274,9 +274,9 @@ func (dp *Plane) StoreToken(t handoff.Token) segue.Token {
 	return segue.Token{Generation: dp.generation.Load(), Epoch: t.Epoch, Session: t.Session}
 }
 
-// Checkpoint stops the data plane and writes what it holds.
-func (dp *Plane) Checkpoint(ctx context.Context, d *handoff.Driver) (*persist.Checkpointer, error) {
-	ctx, cancel := context.WithTimeout(ctx, persist.SettleTimeout)
+// Checkpoint stops the data plane and writes what it holds. It repeats a failed attempt until retrying is done.
+func (dp *Plane) Checkpoint(retrying context.Context, d *handoff.Driver) (*persist.Checkpointer, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(retrying), persist.SettleTimeout)
 	defer cancel()
 
 	dp.stopDriver() // so that no handoff peer changes a process while the checkpoint is written
@@ -304,12 +304,7 @@ func (dp *Plane) Checkpoint(ctx context.Context, d *handoff.Driver) (*persist.Ch
 	c.Pending = c.Dir.Pending()
 	dp.fedMu.Unlock()
 
-	err := c.Dir.Seal()
-	if err == nil {
-		err = c.Write(ctx)
-	}
-
-	if err != nil {
+	if err := c.Save(ctx, retrying); err != nil {
 		dp.endCut()
 
 		return nil, err

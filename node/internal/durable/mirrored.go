@@ -8,16 +8,15 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
-// When an owner and its mirror fail together, the mirror's disk can replace the owner's.
+// When an owner and its mirror end together, the leader compares their disks.
 
 // mirroredBefore returns the shards that an earlier incarnation of this node mirrored for their present owners. It
-// returns nil unless the store is embedded and all kinds are stored synchronously, since otherwise this node's
-// disk may lack acknowledged writes that the owner has.
+// returns nil unless the store is embedded.
 func (w *Writer) mirroredBefore(t *ownership.Table) map[segue.ShardID]segue.Incarnation {
-	if w.shared() ||
-		slices.ContainsFunc(slices.Collect(maps.Values(w.Policy.Kinds)), func(d handoff.Durability) bool { return d != handoff.Sync }) {
+	if w.shared() {
 		return nil
 	}
 
@@ -53,9 +52,60 @@ func (w *Writer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
 	return nil
 }
 
-// mirrors reports whether the store has all that an incarnation of a shard's owner acknowledged.
+// mirrors reports whether the store has a mirror's copy of all that an incarnation of a shard's owner acknowledged.
 func (w *Writer) mirrors(shard segue.ShardID, owner segue.Incarnation) bool {
 	inc := w.former.mirrored[shard]
 
 	return inc != 0 && inc == w.Cluster.MirroredBy(shard, owner)
+}
+
+// assess finds the standing of each copy that an embedded store can offer.
+func (w *Writer) assess(ctx context.Context, t *ownership.Table) error {
+	w.former.standings = map[segue.ShardID]coverage.Standing{}
+
+	writers := maps.Clone(w.former.mirrored)
+	maps.Copy(writers, w.former.shards)
+
+	for id, inc := range writers {
+		if w.shared() || t.Isolated(id) != nil {
+			continue
+		}
+
+		position, err := w.lastWrite(ctx, id)
+		if err != nil {
+			return err
+		}
+
+		_, unsynced, err := w.lookup(ctx, id, unsyncedKey)
+		if err != nil {
+			return err
+		}
+
+		intact, err := w.intact(ctx, inc, recordedPosition(t, inc))
+		if err != nil {
+			return err
+		}
+
+		w.former.standings[id] = coverage.Standing{Position: position, Doubtful: unsynced || !intact || w.Policy.HasVolatile()}
+	}
+
+	return nil
+}
+
+// Standings describes the copies in an embedded store that this node can resume, as their owner or their former mirror.
+func (w *Writer) Standings() map[segue.ShardID]coverage.Standing {
+	standings := map[segue.ShardID]coverage.Standing{}
+	if !w.verified() {
+		return standings
+	}
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		for id, standing := range w.former.standings {
+			if owner := t.At(id).OwnerInc; w.former.shards[id] == owner || w.mirrors(id, owner) {
+				standings[id] = standing
+			}
+		}
+	})
+
+	return standings
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -28,6 +29,7 @@ type former struct {
 	incarnations []segue.Incarnation                 // earlier incarnations that used this store and may still own shards
 	shards       map[segue.ShardID]segue.Incarnation // shards that this node can resume, with their owners
 	mirrored     map[segue.ShardID]segue.Incarnation // shards that this node mirrored, with its incarnation at the time
+	standings    map[segue.ShardID]coverage.Standing // of both, in an embedded store
 	since        time.Time
 }
 
@@ -69,7 +71,7 @@ func (w *Writer) start(ctx context.Context) bool {
 			return err
 		}
 
-		return errors.Join(w.survey(ctx, joined), w.surveyMirrored(ctx, joined))
+		return errors.Join(w.survey(ctx, joined), w.surveyMirrored(ctx, joined), w.assess(ctx, joined))
 	})
 	if ok {
 		close(w.ready)
@@ -267,7 +269,8 @@ func discardCopy(ops []store.Op, load *handoff.Write) []store.Op {
 }
 
 // Offer returns the stored shards of the oldest earlier incarnation that still owns some, and
-// those that this node has as their former mirror.
+// those that this node has as their former mirror. Of these it omits the doubtful ones, which a leader of Segue 0.5.0
+// or earlier would not wait to compare with the owner's; see [Writer.Standings].
 func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []segue.ShardID) {
 	owned := map[segue.ShardID]segue.Incarnation{}
 
@@ -306,7 +309,7 @@ func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(mirrored)) {
-		if w.former.mirrored[id] == mirrored[id] {
+		if w.former.mirrored[id] == mirrored[id] && !w.former.standings[id].Doubtful {
 			shards = append(shards, id)
 		}
 	}

@@ -13,8 +13,15 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 		err   error
 	)
 
-	if e.Record.Bytes != nil {
-		saved, err = h.images.CheckpointRecord(e.Record, e.Table)
+	if record := e.Record; record.Bytes != nil {
+		if p, _ := h.procs[e.Shard].Get(e.Process); p != nil && p.Assembling() { // a mirror's record builds on chunks
+			record = handoff.Sealed{Ver: e.Ver}
+			record.Bytes, err = h.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, h.self)
+		}
+
+		if err == nil {
+			saved, err = h.images.CheckpointRecord(record, e.Table)
+		}
 	} else {
 		p := h.proc(e)
 		if p.State == nil { // encoding may decode it, and all states together might not fit

@@ -31,7 +31,7 @@ func (r *Restorer) Begin(lc *lifecycle.State) {
 		})
 
 		former := lc.Cluster.Lineage(id).Owners
-		r.Dir.Inherit(id, append([]segue.Incarnation{owner}, former[:]...))
+		r.Dir.Inherit(id, append([]segue.Incarnation{owner}, former[:]...), lc.Cluster.MirroredBy)
 	}
 
 	lc.Restoring.Store(r.Dir.BeginRestore(lc.Cluster.Inc()))

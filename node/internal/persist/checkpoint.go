@@ -21,6 +21,7 @@ const (
 	settleEvery   = 5 * time.Millisecond
 	lateTurns     = 8 * time.Second // minimum further wait for those turns
 	rewriteEvery  = time.Second
+	maxRetry      = 5 * time.Second // between two attempts after a failure
 )
 
 // A Checkpointer writes the shards of a node that has stopped serving to its data directory.
@@ -39,13 +40,38 @@ type Checkpointer struct {
 
 	// Results of the last write.
 	Processes int
+	Lacking   []segue.ShardID                   // shards with fewer processes than their census
 	busy      map[segue.ShardID][]segue.Address // recorded as lost: a turn was running
 }
 
-// Write writes the checkpoint. It waits for running turns until ctx is done.
-func (c *Checkpointer) Write(ctx context.Context) error {
+// Save writes the first checkpoint. It waits for running turns until settling is done. After a failure, as on a full
+// disk, the node still has its state, so Save tries again until retrying is done.
+func (c *Checkpointer) Save(settling, retrying context.Context) error {
+	for backoff := (clock.Backoff{Min: rewriteEvery, Max: maxRetry}); ; {
+		err := c.Dir.Seal()
+		if err == nil {
+			err = c.write(settling)
+		}
+
+		if err == nil {
+			return nil
+		}
+
+		deadline, _ := retrying.Deadline()
+		c.Log.ErrorContext(retrying, "failed to write checkpoint; keeping the state and retrying",
+			"err", err, "for", max(time.Until(deadline), 0).Round(time.Second))
+
+		if !backoff.Wait(retrying) {
+			return err
+		}
+	}
+}
+
+// write writes the checkpoint. It waits for running turns until ctx is done.
+func (c *Checkpointer) write(ctx context.Context) error {
 	shards := 0
 	c.Processes, c.busy = 0, map[segue.ShardID][]segue.Address{}
+	c.Lacking = nil
 
 	err := c.Dir.Write(c.Driver.Self().Inc, func(yield func(checkpoint.Shard, error) bool) {
 		for s := range c.shards(ctx) {
@@ -55,17 +81,27 @@ func (c *Checkpointer) Write(ctx context.Context) error {
 
 			shards++
 			c.Processes += len(s.Processes)
+
+			if !s.Complete() {
+				c.Lacking = append(c.Lacking, s.ID)
+			}
 		}
 	})
-	if err == nil {
-		c.Log.InfoContext(ctx, "wrote checkpoint", "shards", shards, "processes", c.Processes)
+	if err != nil {
+		return err
+	}
+
+	c.Log.InfoContext(ctx, "wrote checkpoint", "shards", shards, "processes", c.Processes)
+
+	if len(c.Lacking) > 0 {
+		c.Log.ErrorContext(ctx, "the checkpoint lacks processes; this node's memory will be retained", "shards", c.Lacking)
 	}
 
 	if len(c.busy) == 0 {
 		c.Final()
 	}
 
-	return err
+	return nil
 }
 
 // shards encodes what the node holds, one shard at a time.
@@ -142,7 +178,7 @@ func (c *Checkpointer) working(id segue.ShardID) (list []segue.Address) {
 }
 
 // Complete rewrites the checkpoint whenever a process that was too busy to be saved finishes its turn, until the
-// deadline. It follows Write, so all other processes are already saved if SIGKILL arrives during the wait.
+// deadline. It follows Save, so all other processes are already saved if SIGKILL arrives during the wait.
 func (c *Checkpointer) Complete(ctx context.Context, deadline time.Time) {
 	defer c.Final()
 
@@ -162,7 +198,7 @@ func (c *Checkpointer) Complete(ctx context.Context, deadline time.Time) {
 			continue
 		}
 
-		if err := c.Write(immediately); err != nil {
+		if err := c.write(immediately); err != nil {
 			c.Log.ErrorContext(ctx, "failed to write checkpoint", "err", err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
@@ -48,6 +49,19 @@ func (r *Restorer) Offer(ctx context.Context) (segue.Incarnation, []segue.ShardI
 	return r.Dir.Offer()
 }
 
+// Standings describes the checkpointed copies that this node can restore, as their owner or their former mirror.
+func (r *Restorer) Standings() map[segue.ShardID]coverage.Standing {
+	select {
+	case <-r.Started:
+	default:
+		return nil
+	}
+
+	r.Dir.DropStaleMirrors(r.Cluster.MirroredBy)
+
+	return r.Dir.Standings()
+}
+
 // SkipTo handles a jump over Raft entries, as after a snapshot. It withdraws the checkpointed shards whose owner
 // changed in the skipped entries. It fails if this node now owns such a shard, because another node may have owned
 // and changed the shard in between, which would make the checkpoint stale.
@@ -71,6 +85,10 @@ func (r *Restorer) SkipTo(states []cluster.ShardState, self handoff.Peer) (err e
 func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64) {
 	v := shardstate.ViewOf(s, index, d.Self())
 	mine := v.Owner == d.Self()
+
+	if mine {
+		r.Dir.DropStaleMirrors(r.Cluster.MirroredBy)
+	}
 
 	kept, found := r.Dir.Resolve(s.ID, checkpoint.Owner(v.Owner))
 	if !found || !mine {

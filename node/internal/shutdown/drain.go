@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
-	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/phrase"
@@ -184,18 +183,21 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 		return nil
 	}
 
-	dr.Lifecycle.Frozen.Store(true)
-
 	var (
-		d        = dr.Lifecycle.Driver()
-		stranded = dr.soleCopies(d)
-		writer   *persist.Checkpointer
-		err      error
+		d      = dr.Lifecycle.Driver()
+		held   = dr.count(d)
+		began  = time.Now()
+		writer *persist.Checkpointer
+		err    error
 	)
 
+	dr.freeze(ctx)
+
 	if keep && d != nil {
-		writer, err = dr.Plane.Checkpoint(context.WithoutCancel(ctx), d)
-		dr.evidence.Successor.Admitted = err == nil
+		retrying, cancel := context.WithDeadline(ctx, by)
+		defer cancel()
+
+		writer, err = dr.Plane.Checkpoint(retrying, d)
 	}
 
 	// Reserve the shards for this node's return, unless they are empty and another host can serve them.
@@ -207,18 +209,19 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 
 	if writer != nil {
 		writer.Complete(ctx, by)
+		dr.evidence.Successor.Admitted = len(writer.Lacking) == 0
 	}
 
-	what := phrase.Plural(stranded, "process", "processes")
+	what := phrase.Plural(held.sole, "process", "processes")
 
 	switch {
 	case err != nil:
 		dr.Log.ErrorContext(ctx, "failed to write checkpoint", "err", err)
 
-		return fmt.Errorf("%s lost at shutdown: %w", what, err)
+		return held.unsaved(time.Since(began), err)
 	case hosts == 0:
 		return nil
-	case stranded == 0:
+	case held.sole == 0:
 		return unconfirmed
 	case keep:
 		return fmt.Errorf("%s could not be handed over (%w); this node's shards are checkpointed in %s and wait for it: %s",
@@ -254,30 +257,6 @@ func (dr *Drainer) resign(ctx context.Context) error {
 
 	return fmt.Errorf("%s could not be handed over, and no leader confirmed that the mirrors can take over (%w); "+
 		`keep this node's data directory, if it has one, until "segue status" is healthy`, phrase.Plural(mirrored, "shard", "shards"), err)
-}
-
-// soleCopies counts the processes that this node owns and no other node mirrors.
-func (dr *Drainer) soleCopies(d *handoff.Driver) int {
-	count := 0
-	for _, s := range dr.Restorer.Dir.Pending() {
-		count += len(s.Processes)
-	}
-
-	if d == nil {
-		return count
-	}
-
-	owned := d.Report()
-
-	dr.Cluster.Table(func(t *ownership.Table) {
-		for id, s := range t.All() {
-			if s.Mirror.Session == 0 {
-				count += int(owned[id])
-			}
-		}
-	})
-
-	return count
 }
 
 // lostBy returns an error if the table records unaccepted losses of an incarnation.

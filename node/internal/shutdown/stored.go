@@ -19,7 +19,7 @@ func (dr *Drainer) settle(ctx context.Context) error {
 	dr.Writer.AwaitRepairs(repairing)
 	cancel()
 
-	dr.Lifecycle.Frozen.Store(true)
+	dr.freeze(ctx)
 
 	d := dr.Lifecycle.Driver()
 	if d == nil {

@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+)
+
+const (
+	// withdrawTimeout bounds [Cluster.Withdraw], which delays a checkpoint.
+	withdrawTimeout = time.Second
+	// togetherWithin is how far apart the signals of one stop of all nodes may be.
+	togetherWithin = 500 * time.Millisecond
+)
+
+// Withdraw tells the leader that this node has stopped serving for good, and is about to save its copies. The leader
+// gives it no further shard, and suspends it if it has or is a mirror. No mirror of its shards can end then, and the
+// log proves that they have all its acknowledged writes.
+//
+// Withdraw waits until this node and the stopping owners that it mirrors are suspended. An owner that still serves
+// would end its mirror as soon as this node closes the stream.
+func (c *Cluster) Withdraw(ctx context.Context) {
+	if c.withdrawn.Swap(true) {
+		return
+	}
+
+	wake(c.wakeLease)
+
+	if _, led := c.raft.Leader(); !led || !c.Joined() {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
+	defer cancel()
+
+	_ = c.machine.Until(ctx, func(t *ownership.Table) bool { // the copies are saved in any case
+		if t.Serves(c.id, c.Inc()) && partnered(t, c.id) {
+			return false
+		}
+
+		return !slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+			return s.Mirror.Node == c.id && t.Serves(s.Owner, s.OwnerInc) && t.Members[s.Owner].Draining
+		})
+	})
+}
+
+// partnered reports whether a node is the owner or the mirror of a mirrored shard.
+func partnered(t *ownership.Table, node segue.NodeID) bool {
+	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return s.Mirror.Session != 0 && (s.Owner == node || s.Mirror.Node == node)
+	})
+}
+
+// suspension returns the commands that suspend a member which no longer serves, after the given aborts of its sessions.
+func suspension(t *ownership.Table, m *ownership.Member, aborts []ownership.Command) []ownership.Command {
+	if t.Level < ownership.LevelSuspend {
+		if t.Behind(ownership.LevelSuspend) != "" {
+			return nil
+		}
+
+		aborts = append(aborts, ownership.SetLevel{Level: ownership.LevelSuspend})
+	}
+
+	return append(aborts, ownership.Suspend{Node: m.Node, Inc: m.Inc})
+}
+
+// suspendWithdrawn returns the commands for a member that has called [Cluster.Withdraw]. It is never resumed.
+func suspendWithdrawn(t *ownership.Table, m *ownership.Member) []ownership.Command {
+	if m.Suspended {
+		return nil
+	}
+
+	// If all hosts stop, no target takes over. A later abort would need a Resume, which voids the former mirrors.
+	if len(placement.Eligible(t, placement.Any)) == 0 {
+		return suspension(t, m, t.AbortHandoffs(m.Node))
+	}
+
+	return suspension(t, m, nil)
+}
+
+// gathering reports whether a drain began so recently that it may be the first of a stop of all nodes. Moving its
+// shards, mirrors or vote would then only leave fewer copies. A host of another release shows that it is a deploy.
+// It runs on the leader.
+func (c *Cluster) gathering(t *ownership.Table) bool {
+	c.leaveMu.Lock()
+	defer c.leaveMu.Unlock()
+
+	if c.drains.observe(t) {
+		c.drains.began = time.Now()
+	}
+
+	if time.Since(c.drains.began) >= togetherWithin {
+		return false
+	}
+
+	releases := map[string]bool{}
+
+	for _, m := range t.Members {
+		if m.Hosting && !m.Fenced {
+			releases[m.Release] = true
+		}
+	}
+
+	return len(releases) == 1 && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 })
+}
+
+// drains is what a leader has seen of the draining members.
+type drains struct {
+	seen  []segue.Incarnation
+	began time.Time // when the latest began
+}
+
+// observe records the members that drain, and reports whether one of them is new.
+func (d *drains) observe(t *ownership.Table) (news bool) {
+	before := d.seen
+	d.seen = nil
+
+	for _, m := range t.Members {
+		if m.Draining && t.Serves(m.Node, m.Inc) {
+			d.seen = append(d.seen, m.Inc)
+			news = news || !slices.Contains(before, m.Inc)
+		}
+	}
+
+	return news
+}

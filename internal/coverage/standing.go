@@ -1,0 +1,28 @@
+package coverage
+
+// A Standing describes a copy on a restarted node's disk, so that the leader can choose among the copies of a shard.
+// It is part of the wire format. A node of Segue 0.5.0 or earlier reports none, which reads as the zero value.
+type Standing struct {
+	Position Position `msgpack:"p,omitempty"`
+
+	// Final is set for a complete checkpoint. Its writer took part in no later write, so it has all that were acknowledged.
+	Final bool `msgpack:"f,omitempty"`
+
+	// Doubtful is set if the copy may lack acknowledged writes, so that serving it records a loss.
+	Doubtful bool `msgpack:"d,omitempty"`
+}
+
+// Better reports whether the copy s must be preferred to t.
+//
+// A stored copy without doubt may still be an old snapshot of a disk, so the position counts for more. A final copy
+// counts for most: whatever another has beyond it was never acknowledged.
+func (s Standing) Better(t Standing) bool {
+	switch order := s.Position.Compare(t.Position); {
+	case s.Final != t.Final:
+		return s.Final
+	case order != 0:
+		return order > 0
+	}
+
+	return t.Doubtful && !s.Doubtful
+}
