@@ -41,6 +41,10 @@ func (r *Replica) stated() coverage.Coverage {
 		c.Process = r.disk.apart.String()
 	}
 
+	if r.pairedMirror() && r.target.upToDate { // an owner that does not compare may have committed an incomplete copy
+		c.Lacks = append(c.Lacks, r.unreceived()...)
+	}
+
 	if (!r.role.target() && r.role != Mirroring) || r.target.upToDate {
 		return c
 	}
@@ -61,6 +65,15 @@ func (r *Replica) stated() coverage.Coverage {
 	}
 
 	return c
+}
+
+// unreceived returns the processes on the roster of which the replica has no record.
+func (r *Replica) unreceived() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.target.roster)), func(name string) bool {
+		addr, err := segue.ParseAddress(name)
+
+		return err != nil || r.Knows(addr)
+	})
 }
 
 func (r *Replica) apartNames() (names []string) {
