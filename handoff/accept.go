@@ -49,6 +49,7 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 
 	st, ready, standby := d.join(from, hello)
 	st.drained = func() { d.drained(hello.Shards) }
+	st.compares.Store(speaks(conn, frame.CompareVersion))
 
 	if speaks(conn, resumeVersion) {
 		st.resumable(l, hello.Session, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, peer, received) })

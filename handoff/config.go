@@ -127,6 +127,8 @@ type Trace struct {
 	Session func(s Session, shards []segue.ShardID) func(next Role, done Progress, failed error)
 	// Resumed reports that an outgoing session's stream continues on a new connection.
 	Resumed func()
+	// Mismatched reports that the copy of a mirror or target differs from that of this node, the shard's owner.
+	Mismatched func()
 	// Role reports that a shard's replica changed its role. Tests inject crashes here.
 	Role func(shard segue.ShardID, from, to Role)
 	// Came reports a received frame before it is processed. Tests inject crashes here.

@@ -198,6 +198,7 @@ func (d *Driver) newReplica(shard segue.ShardID) *Replica {
 		Surrender: d.cfg.Surrender,
 	})
 	protocol.ConfirmLosses(r)
+	protocol.OnMismatch(r, func(difference string) { d.mismatched(shard, difference) })
 
 	return r
 }

@@ -41,6 +41,7 @@ func (d *Driver) recordLoss(ctx context.Context, s *slot, r *Replica, l Loss) {
 	if ctx.Err() == nil && s.replica == r {
 		s.reporting = nil
 		d.step(s, protocol.Recorded)
+		d.step(s, func(r *Replica, _ Moment, out *Effects) { protocol.Compare(r, out) }) // the mirror may have what was lost
 		d.nudge()
 	}
 }

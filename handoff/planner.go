@@ -31,6 +31,7 @@ func (d *Driver) plan(ctx context.Context) {
 					if at.Lease {
 						r.Sweep(at.Now)
 						r.Bury(out)
+						protocol.Compare(r, out)
 					}
 				})
 			}

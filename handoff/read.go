@@ -99,7 +99,7 @@ func (d *Driver) frame(t wire.FrameType, payload []byte, s scope) (Frame, error)
 		err = d.belongs(&f)
 	}
 
-	if err == nil && d.cfg.Trace.Came != nil {
+	if err == nil && d.cfg.Trace.Came != nil && !comparesCopies(&f) {
 		d.cfg.Trace.Came(f.Shard, f.Kind)
 	}
 

@@ -91,6 +91,10 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 		s := d.slots[shard]
 
 		d.with(shard, func(r *Replica, _ Moment, out *Effects) {
+			if !protocol.Audit(r, out) { // an abort for that reason would end the mirror, which may have the missing process
+				return
+			}
+
 			to := r.View().Assigned
 			if w.pair {
 				to = r.View().AssignedMirror
@@ -344,6 +348,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	takesIDs, extended := speaks(l.conn, frame.IDLogVersion), speaks(l.conn, frame.ExtendedBlockVersion)
 	takesIdle := speaks(l.conn, frame.IdleVersion)
 	x.supports.blocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
+	x.stream.compares.Store(speaks(l.conn, frame.CompareVersion))
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
 		return errClosed // the driver is stopping
@@ -357,6 +362,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 					protocol.SetIDLogSupport(r, takesIDs)
 					protocol.SetExtendedBlocks(r, extended)
 					protocol.SetIdleSupport(r, takesIdle)
+					protocol.SetCompareSupport(r, x.stream.compares.Load())
 				}
 
 				r.Frame(&f, at, out)

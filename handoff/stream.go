@@ -37,6 +37,8 @@ type stream struct {
 	drained func()
 	// forwarded counts the bytes of unanswered forwarded requests, at the source.
 	forwarded atomic.Int64
+	// compares is set once the peer is known to speak [frame.CompareVersion].
+	compares atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
 	queue    []*Frame

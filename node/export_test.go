@@ -68,3 +68,11 @@ func PreflightOf(n *Node) *preflight.Checker { return n.preflight }
 
 // ClusterNodeID returns the ID of a node.
 func ClusterNodeID(n *Node) segue.NodeID { return n.cluster.ID() }
+
+// ForgeUpdate passes a frame to a mirror as if its owner had sent it, and discards the answer.
+func ForgeUpdate(n *Node, f handoff.Frame) {
+	n.lifecycle.Driver().Inspect(f.Shard, func(r *handoff.Replica) {
+		f.Session = r.View().MirrorSession
+		r.Frame(&f, n.lifecycle.Moment(), new(handoff.Effects))
+	})
+}

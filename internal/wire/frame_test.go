@@ -27,6 +27,7 @@ var frameTypes = map[wire.FrameType]struct { //nolint:exhaustive // the numbers 
 	0x4a: {"CONFIRM", false}, 0x4b: {"FINAL", true}, 0x4c: {"MOVED", false}, 0x4d: {"BIRTH", false}, 0x4e: {"DEATH", false},
 	0x4f: {"CREDIT", false}, 0x50: {"PING", false}, 0x51: {"RESUME", false}, 0x52: {"CLOSE", false}, 0x53: {"PIECE", true},
 	0x54: {"BLOCK", true}, 0x55: {"CHECKED", false}, 0x56: {"TAKE", false}, 0x57: {"TAKEN", false},
+	0x58: {"COMPARE", false}, 0x59: {"COMPARED", false},
 }
 
 func TestFrameTypes(t *testing.T) {

@@ -72,6 +72,10 @@ const (
 	Take FrameType = 0x56
 	// Taken confirms a Take.
 	Taken FrameType = 0x57
+	// CompareCopy asks a mirror or target which versions it holds.
+	CompareCopy FrameType = 0x58
+	// ComparedCopy answers a CompareCopy.
+	ComparedCopy FrameType = 0x59
 )
 
 // String returns the name of t in capitals, as in the protocol's specification.
@@ -93,6 +97,7 @@ func (t FrameType) name() string {
 		{Hello, []string{
 			"HELLO", "WELCOME", "ROSTER", "FLIP", "SWAPBACK", "ACTIVE", "NACK", "FWD", "RES", "MIR", "CONFIRM", "FINAL",
 			"MOVED", "BIRTH", "DEATH", "CREDIT", "PING", "RESUME", "CLOSE", "PIECE", "BLOCK", "CHECKED", "TAKE", "TAKEN",
+			"COMPARE", "COMPARED",
 		}},
 	}
 
@@ -107,7 +112,7 @@ func (t FrameType) name() string {
 
 // Valid reports whether t is one of the frame types above.
 func (t FrameType) Valid() bool {
-	return (t >= Hello && t <= Taken) || (t >= Call && t <= Answer) || (t >= Intro && t <= Refuse)
+	return (t >= Hello && t <= ComparedCopy) || (t >= Call && t <= Answer) || (t >= Intro && t <= Refuse)
 }
 
 // Bulk reports whether t carries state or messages of users. Only bulk
@@ -117,7 +122,7 @@ func (t FrameType) Bulk() bool {
 	case Call, Reply, Request, Answer, Roster, Flip, Fwd, Res, Mir, Final, Piece, Block:
 		return true
 	case Intro, Refuse, Redirect, Hello, Welcome, SwapBack, Active, Nack, Confirm, Moved, Birth, Death, Credit,
-		Ping, Resume, Close, Checked, Take, Taken:
+		Ping, Resume, Close, Checked, Take, Taken, CompareCopy, ComparedCopy:
 		return false
 	}
 

@@ -60,6 +60,8 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 		})
 	case KindChecked, KindTake, KindTaken:
 		return AppendBody(dst, t, &blockStepBody{f.Session, f.Shard, b.ID, b.Except, f.Hash})
+	case KindCompare, KindCompared:
+		return appendCompare(dst, t, f)
 	case KindHello, KindWelcome:
 	}
 
@@ -132,6 +134,8 @@ func Decode(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 		b, err := DecodeBody[blockStepBody](t, payload)
 
 		return Frame{Kind: k, Session: b.Session, Shard: b.Shard, Hash: b.Hash, Block: &Block{ID: b.ID, Except: b.Except}}, err
+	case KindCompare, KindCompared:
+		return decodeCompare(t, payload)
 	case KindHello, KindWelcome:
 	}
 

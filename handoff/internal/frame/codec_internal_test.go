@@ -75,6 +75,11 @@ func exampleFrames(tb testing.TB) []Frame {
 	traced.Trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	change := record.Sealed{Ver: 7, Bytes: []byte{4, 5}, At: codecNow, Base: 6}
 	reply := record.Reply{Body: record.Body{Name: "donate", Codec: record.CodecMsgpack, Bytes: []byte{1}}}
+
+	var versions coverage.Versions
+
+	versions.Add(donor, 7)
+
 	frames := []Frame{
 		{Kind: KindRoster, Names: []string{"donor/1", "donor/2"}, More: true},
 		{Kind: KindFlip, Process: donor, Ver: 7, Record: sealed, Exists: true, Table: table},
@@ -105,6 +110,8 @@ func exampleFrames(tb testing.TB) []Frame {
 		{Kind: KindChecked, Block: &Block{ID: 2, Except: []uint32{1}}, Hash: sealed.Hash},
 		{Kind: KindTake, Block: &Block{ID: 2, Except: []uint32{0, 1}}},
 		{Kind: KindTaken, Block: &Block{ID: 2}},
+		{Kind: KindCompare, Names: []string{"donor/1"}, Comparison: &Comparison{Owner: versions}},
+		{Kind: KindCompared, Comparison: &Comparison{Owner: versions, Copy: coverage.Versions{Count: 1, Total: 6, Hash: 9}}},
 		{
 			Kind: KindResult, Process: donor, Call: 12, Request: record.Request{Client: record.ClientID{record.ClientLane, 4}, N: 3}, Ver: 7, Exists: true,
 			Reply: reply, Record: change, At: codecNow,

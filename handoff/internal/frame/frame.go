@@ -38,6 +38,8 @@ const (
 	KindChecked                       // T: the block was converted and checked
 	KindTake                          // S: cuts the members of a block over
 	KindTaken                         // T: the members of the block are active
+	KindCompare                       // S, or owner to mirror: asks which versions the other end holds
+	KindCompared                      // T, or mirror to owner: the answer
 )
 
 var kinds = [...]struct {
@@ -65,6 +67,8 @@ var kinds = [...]struct {
 	KindChecked:  {"checked", wire.Checked},
 	KindTake:     {"take", wire.Take},
 	KindTaken:    {"taken", wire.Taken},
+	KindCompare:  {"compare", wire.CompareCopy},
+	KindCompared: {"compared", wire.ComparedCopy},
 }
 
 // kindOf returns the FrameKind for a wire frame type, or 0 if there is none, as for pings.
@@ -97,7 +101,7 @@ type Frame struct {
 	// Index is a Raft index. In hello, it is the index at which the session opened. In welcome, it is the last
 	// index that the target has applied.
 	Index uint64
-	Names []string // roster: addresses, as kind/key
+	Names []string // roster: addresses, as kind/key; compare: those of the quarantined processes
 	More  bool     // roster: another part follows; piece, at the source only: more chunks follow
 
 	Passive []Passive // roster: the passive processes, which this frame itself cuts over
@@ -127,6 +131,8 @@ type Frame struct {
 	Idle time.Duration // flip, swapback: how long the process has been unused, 0 if unknown
 
 	Position coverage.Position // roster, result, mirror: the sender's last write to the shard
+
+	Comparison *Comparison // compare, compared
 }
 
 // A Passive is a process that moves without its state, which is in the shared store.

@@ -25,7 +25,7 @@ func SetExtendedBlocks(r *Replica, supported bool) { r.source.extended = support
 
 // Packs reports whether the session may send blocks.
 func Packs(r *Replica) bool {
-	if r.role != Flipping || r.view.Unread || r.cfg.Apart {
+	if r.role != Flipping || r.view.Unread || r.cfg.Apart || r.compared.avoidsBlocks {
 		return false
 	}
 

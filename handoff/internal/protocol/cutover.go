@@ -226,7 +226,8 @@ func ResumeProposal(r *Replica, id segue.SessionID, out *Effects) {
 }
 
 func (r *Replica) propose(out *Effects) {
-	if r.role != Flipping || r.source.local > 0 || (r.source.pending > 0 && r.holds(ruleAllActive)) || r.source.awaitsEcho {
+	if r.role != Flipping || r.source.local > 0 || (r.source.pending > 0 && r.holds(ruleAllActive)) || r.source.awaitsEcho ||
+		(r.source.comparing > 0 && r.holds(ruleCompared)) {
 		return
 	}
 

@@ -16,6 +16,7 @@ type precedent struct {
 func (r *Replica) evidence() disposal.Evidence {
 	v := &r.view
 	newLoss := v.Lost > r.before.lost || (v.Unaccepted && !r.before.unaccepted)
+	newLoss = newLoss || (v.Unaccepted && r.compared.differs) // this mirror may have what its owner has lost
 
 	// The owner has whatever its mirror or target has. Without a commit, only its mirror has all that the owner had.
 	whole := !v.OwnerFenced

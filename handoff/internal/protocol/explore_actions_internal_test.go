@@ -45,6 +45,7 @@ func (w *world) actions() []action {
 			}
 
 			w.mirrorActions(x, add)
+			w.compareActions(x, add)
 		}
 
 		for id := range w.top().All() {

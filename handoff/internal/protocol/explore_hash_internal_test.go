@@ -51,7 +51,7 @@ func (w *world) encode(b []byte, name [2]int) []byte {
 		}
 	}
 
-	e.flags(w.gone, w.undone, w.fixed)
+	e.flags(w.gone, w.undone, w.fixed, w.compared)
 	e.num(int(w.duty), w.faults, w.panics, w.suspended, len(w.tables)-lo)
 
 	for _, t := range w.tables[lo:] {
@@ -171,7 +171,7 @@ func (e *encoder) replica(x int, r *Replica) {
 	}
 
 	e.session(r)
-	e.flags(r.closed, r.losses.unlisted)
+	e.flags(r.closed, r.losses.unlisted, r.compared.differs, r.compared.avoidsBlocks)
 
 	for i := range w.plan.processes {
 		addr := worldKinds[i]
@@ -224,7 +224,7 @@ func (e *encoder) session(r *Replica) {
 	e.flags(r.linked, r.session.Pair, r.role == Opening && r.source.hello, (r.role.target() || r.role == Mirroring) && r.target.upToDate)
 
 	if r.role == Flipping || r.role == Committing {
-		e.num(r.source.local, r.source.pending)
+		e.num(r.source.local, r.source.pending, r.source.comparing)
 		e.flags(r.source.awaitsEcho)
 	}
 
@@ -364,6 +364,10 @@ func (e *encoder) frame(f *frame.Frame) {
 		e.block(f.Block, f.Record.Bytes)
 	}
 
+	if c := f.Comparison; c != nil {
+		e.num(int(c.Owner.Total), int(c.Owner.Hash%251), int(c.Copy.Total), int(c.Copy.Hash%251))
+	}
+
 	if f.Process.Kind == "" {
 		return
 	}
@@ -378,7 +382,8 @@ func (e *encoder) frame(f *frame.Frame) {
 	case frame.KindForward, frame.KindResult, frame.KindFinal:
 		e.number(e.w.from[f.Session-1], f.Process, f.Call)
 	case frame.KindHello, frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive, frame.KindNack, frame.KindDeath, frame.KindBirth, frame.KindClose,
-		frame.KindMirror, frame.KindConfirm, frame.KindSwapBack, frame.KindPiece, frame.KindCredit, frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken:
+		frame.KindMirror, frame.KindConfirm, frame.KindSwapBack, frame.KindPiece, frame.KindCredit, frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken,
+		frame.KindCompare, frame.KindCompared:
 	}
 }
 

@@ -2,7 +2,11 @@
 
 package protocol
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
 
 // docs/internals/verification.md: I1 to I11 hold in every state that one process can
 // reach: in a session, with and without a bake; on the way back out of one; while it
@@ -57,6 +61,33 @@ func TestExploreParking(t *testing.T) {
 			if res := explore(&p, smallBounds); res.violation == "" {
 				t.Errorf("no violation was found although B ignores the mark: %s", res)
 			}
+		})
+	}
+}
+
+// No comparison finds a mismatch, whichever writes are in flight, and none keeps a session from ending.
+func TestExploreComparisons(t *testing.T) {
+	for _, p := range []plan{
+		{name: "bake; 1 fault", sessions: 1, bake: true, faults: 1, atomic: true},
+		{name: "bake and undo; blocks", sessions: 2, bake: true, undo: true, blocks: 1, atomic: true},
+		{name: "pairing; 1 fault", sessions: 1, pair: true, faults: 1, atomic: true},
+		{name: "pairing; slow host; blocks", sessions: 1, pair: true, blocks: 1},
+		{name: "pairing; a birth", sessions: 1, pair: true, born: true},
+		{name: "a quarantine", sessions: 1, misfit: true},
+		{name: "pairing; passivation", sessions: 1, pair: true, storage: ownership.StorageLocal, passivates: true, atomic: true},
+		{name: "shared store; passivation", sessions: 1, storage: ownership.StorageShared, passivates: true, atomic: true},
+	} {
+		t.Run(p.name, func(t *testing.T) {
+			p.processes, p.requests, p.compares = 1, [2]int{1, 0}, true
+			exploreFully(t, &p)
+		})
+	}
+
+	for _, p := range []plan{{name: "a target drops a member"}, {name: "a new mirror drops a member", pair: true}} {
+		t.Run(p.name, func(t *testing.T) {
+			p.processes, p.sessions, p.blocks = 1, 2, 1
+			dropsMember(&p)
+			exploreFully(t, &p)
 		})
 	}
 }

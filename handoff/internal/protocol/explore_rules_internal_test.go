@@ -65,6 +65,8 @@ func TestExploreWithoutARule(t *testing.T) {
 		with(off("a block cuts over only what has not run since", ruleBlockUnchanged, ""), packs),
 		with(mutant("Commit waits until the target has taken each block", commitBeforeTaken, ""), packs),
 		with(with(off("a block pairs only what has not run since", ruleBlockUnchanged, ""), packs), paired),
+		with(with(off("Commit waits for the comparison", ruleCompared, ""), packs), dropsMember),
+		with(with(with(off("a pairing waits for the comparison", ruleCompared, ""), packs), paired), dropsMember),
 		log("fence before recover", "a"),
 		log("lease expiry before fence", "a"),
 		log("abort refused after the fence of its source", "Ao"),

@@ -59,6 +59,7 @@ type plan struct {
 	patches   bool     // the record after a turn is a patch
 	blocks    int      // that a session may pack
 	wakes     bool     // their members cannot stay packed
+	compares  bool     // the nodes compare their copies before a commit, and once more at any time
 	partial   bool     // a large search need not be complete; see exploreAll
 
 	storage    ownership.Storage // of both nodes, with sync durability
@@ -99,6 +100,7 @@ type world struct {
 	duty               uint               // by shard, a bit: when the owner was fenced, its partner could take over
 	undone             bool               // the shard was sent back
 	fixed              bool               // B can take every process
+	compared           bool               // the periodic comparison has begun
 	faults             int
 	panics             int
 	suspended          int                            // how often a node was
@@ -186,7 +188,7 @@ func newWorld(p *plan) *world {
 		}
 
 		addr := worldKinds[i]
-		w.rep[nodeA].enlist(&process{addr: addr, mode: Local, exists: true})
+		w.rep[nodeA].enlist(&process{addr: addr, mode: Local, exists: true, ver: p.firstVersion()})
 		w.state[nodeA][addr] = []byte{}
 	}
 
@@ -299,6 +301,7 @@ func (w *world) change(x int) {
 	w.rep[x] = cloneReplica(w.rep[x])
 	w.apart[x] = slices.Clone(w.apart[x])
 	w.ownBlocks(x)
+	w.ownComparisons(x)
 
 	for i, r := range w.apart[x] {
 		w.apart[x][i] = cloneReplica(r)

@@ -134,6 +134,12 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 		r.store(p, f, out)
 	}
 
+	if p.replacedBy(f.Ver) && r.holds(ruleStoreBeforeConfirm) {
+		r.reportUnstored(p, f, out)
+
+		return
+	}
+
 	// If the copy is unusable, the missing confirmation makes the owner drop this mirror.
 	if p.broken == "" && r.passive.forgot == (segue.Address{}) {
 		r.acknowledge(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
@@ -160,7 +166,11 @@ func (r *Replica) Bury(out *Effects) {
 
 // buryForOwner forgets a process that has ended at its owner.
 func (r *Replica) buryForOwner(f *frame.Frame, out *Effects) {
-	p := r.procs[f.Process]
+	p := r.find(f.Process)
+	if p != nil && p.mode == Delegated && p.ver <= f.Ver { // the entry must stay until the local log has the commit
+		p.ver = 0
+	}
+
 	if p == nil || p.mode != Mirror || p.ver > f.Ver {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // A passiveIndex maps the passive processes of a shard to their entries, by kind. A node can have millions of
@@ -29,6 +30,8 @@ type packedEntries struct {
 	live  int   // rows that are not deleted
 	total int   // all rows, including deleted ones
 	seed  maphash.Seed
+
+	versions coverage.Versions // of the live rows
 }
 
 const (
@@ -66,6 +69,7 @@ func (x passiveIndex) Set(addr segue.Address, e passiveEntry) {
 	t.rows = appendRow(t.rows, addr.Key, e)
 	t.live++
 	t.total++
+	t.versions.Add(addr, e.ver)
 }
 
 // Delete removes the entry of a process, if there is one.
@@ -73,6 +77,8 @@ func (x passiveIndex) Delete(addr segue.Address) {
 	t := x[addr.Kind]
 
 	if row := t.find(addr.Key); row != nil {
+		_, e, _ := decodeRow(row)
+		t.versions.Remove(addr, e.ver)
 		row[0] |= rowDeleted
 
 		t.live--

@@ -134,6 +134,8 @@ type Replica struct {
 
 	position coverage.Position // the last write that the copy in memory has
 
+	compared comparisons
+
 	confirmsLosses bool   // see [ConfirmLosses]
 	inUse          bool   // owner: the cluster knows that the shard has processes
 	announcing     uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
@@ -192,6 +194,7 @@ func (r *Replica) become(q Role) {
 
 	if q == Idle || q == Owner {
 		r.replacement = replacement{}
+		r.compared.differs = false
 		r.passive.unchecked, r.passive.forgot = false, segue.Address{}
 	}
 

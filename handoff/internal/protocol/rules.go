@@ -30,4 +30,5 @@ const (
 	ruleBlockUnchanged                        // a block cuts over only members that have run no turn since it was packed
 	ruleDamageWaits                           // after a panic, a process runs no handler until it is restored from a copy
 	rulePanicKeepsMirror                      // a panic on a target does not end the mirror
+	ruleCompared                              // Commit waits until the target's versions were compared with the source's
 )

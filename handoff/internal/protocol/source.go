@@ -32,6 +32,7 @@ type source struct {
 	takesIDs   bool // the target accepts logs of request IDs, see [frame.IDLogVersion]
 	extended   bool // the target accepts extended blocks, see [frame.ExtendedBlockVersion]
 	takesIdle  bool // the target accepts idle times, see [frame.IdleVersion]
+	compares   bool // the target answers COMPARE, see [frame.CompareVersion]
 	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
 	deferred   bool // see [DeferProposal]
@@ -39,6 +40,8 @@ type source struct {
 	// Processes that have not been sent, and those that the target has not acknowledged.
 	// Invariant: both are 0 when Commit is proposed.
 	local, pending int
+
+	comparing int // COMPARE frames that the target has not answered
 
 	rescued []segue.Address // processes whose stuck turn was abandoned in this session; see [Replica.pausedAfterHang]
 
@@ -367,7 +370,7 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 	case frame.KindHello, frame.KindFlip, frame.KindForward, frame.KindDeath, frame.KindBirth, frame.KindSwapBack,
 		frame.KindPiece, frame.KindBlock, frame.KindTake: // a target does not send them
 	case frame.KindCredit: // flow control, which the driver handles
-	case frame.KindMirror, frame.KindConfirm: // handled in Replica.Frame
+	case frame.KindMirror, frame.KindConfirm, frame.KindCompare, frame.KindCompared: // handled in Replica.Frame
 	}
 }
 
@@ -426,8 +429,10 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 }
 
 // emptied sends a second, empty roster once no process is left here. New processes are created on the target, so
-// it knows all processes from then on.
+// it knows all processes from then on, and the two copies can be compared.
 func (r *Replica) emptied(out *Effects) {
+	r.compareTarget(out)
+
 	if r.role == Flipping && r.source.local == 0 && (!r.session.Pair || r.disk.peerEchoes()) {
 		r.sendBarred(frame.Frame{Kind: frame.KindRoster, Position: r.position}, r.shared(), out)
 	}

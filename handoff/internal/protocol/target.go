@@ -42,6 +42,10 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 		r.updateFromOwner(f, out)
 	case frame.KindConfirm:
 		r.confirmFromFollower(f, at, out)
+	case frame.KindCompare:
+		r.compareFromOwner(f, out)
+	case frame.KindCompared:
+		r.comparedAtCopy(f, out)
 	case frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive,
 		frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindDeath,
 		frame.KindBirth, frame.KindClose, frame.KindSwapBack, frame.KindPiece, frame.KindCredit,
@@ -99,7 +103,8 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 		r.blockFromSource(f, out)
 	case frame.KindTake:
 		r.takeFromSource(f, at, out)
-	case frame.KindHello, frame.KindForward, frame.KindMirror, frame.KindConfirm: // handled in Replica.Frame
+	case frame.KindHello, frame.KindForward, frame.KindMirror, frame.KindConfirm,
+		frame.KindCompare, frame.KindCompared: // handled in Replica.Frame
 	case frame.KindWelcome, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindClose, frame.KindCredit,
 		frame.KindChecked, frame.KindTaken: // a source does not send them
 	}

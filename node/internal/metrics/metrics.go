@@ -24,6 +24,7 @@ type Metrics struct {
 	moved     prometheus.Counter
 	bytes     prometheus.Counter
 	resumed   prometheus.Counter
+	differed  prometheus.Counter
 	paced     *prometheus.CounterVec
 	sessions  *prometheus.CounterVec
 	calls     *prometheus.CounterVec
@@ -52,6 +53,9 @@ func New() *Metrics {
 		resumed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "segue_stream_resumed_total", Help: "Handoff connections that broke and were resumed.",
 		}),
+		differed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "segue_copy_mismatches_total", Help: "Times that a mirror's or target's copy of a shard differed from this owner's.",
+		}),
 		paced: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_pacing_total", Help: "Pacing decisions in this node's handoffs, by rule.",
 		}, []string{"rule"}),
@@ -76,6 +80,7 @@ func New() *Metrics {
 		Turns: newTurnTimes(), ok: percpu.New[atomic.Uint64](),
 	}
 	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.failures, m.followers, m.Turns)
+	m.Registry.MustRegister(m.differed)
 
 	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
 		m.Dropped.WithLabelValues(what) // a series must exist at 0 for its first increase to show
@@ -179,6 +184,13 @@ func (m *Metrics) Trace(next handoff.Trace) handoff.Trace {
 
 			if next.Resumed != nil {
 				next.Resumed()
+			}
+		},
+		Mismatched: func() {
+			m.differed.Inc()
+
+			if next.Mismatched != nil {
+				next.Mismatched()
 			}
 		},
 		Paced: func(r handoff.Rule) {

@@ -1,0 +1,52 @@
+package protocol
+
+import (
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+)
+
+// Comparisons in the exploration: unless a mutation has damaged a copy, none may find a mismatch.
+
+// firstVersion is that of the initial processes. A comparison cannot see version 0, which the stores are seeded with.
+func (p *plan) firstVersion() uint64 {
+	if p.compares && p.storage == ownership.StorageNone {
+		return 1
+	}
+
+	return 0
+}
+
+func (w *world) ownComparisons(x int) {
+	SetCompareSupport(w.rep[x], w.plan.compares)
+	OnMismatch(w.rep[x], func(difference string) {
+		if w.plan.compares && w.plan.mutate == nil {
+			w.fail("I13: %s finds a mismatch: %s", nodeName(x), difference)
+		}
+	})
+}
+
+func (w *world) compareActions(x int, add adder) {
+	if !w.plan.compares || w.compared || !w.rep[x].mirror.inSync() {
+		return
+	}
+
+	add(false, func(w *world) bool {
+		w.compared = true
+		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Compare(r, out) })
+
+		return true
+	}, "%s compares its copy with the mirror's", nodeName(x))
+}
+
+// dropsMember makes a target lose a member of each block, unnoticed by its census.
+func dropsMember(p *plan) {
+	p.compares, p.requests = true, [2]int{}
+	p.mutate = func(r *Replica, e Effect, _ *Effects) {
+		p := r.procs[worldKinds[0]]
+		taken := p == nil || (p.mode == Mirror && p.stored == nil) // and not received by itself
+
+		if e.Kind == EffectSend && e.Frame.Kind == frame.KindTaken && taken {
+			r.delist(worldKinds[0])
+		}
+	}
+}
