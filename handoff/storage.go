@@ -77,6 +77,11 @@ const MaxStoredPart = record.MaxStoredPart
 // ErrEntryFormat is returned for a stored entry that a later release has written.
 var ErrEntryFormat = record.ErrEntryFormat
 
+// EncodeSnapshot returns the stored entry for the self-contained record of a process and its reply table.
+func EncodeSnapshot(state []byte, ver uint64, table []Entry, now int64) []byte {
+	return record.EncodeEntry(&Sealed{Bytes: state}, ver, 0, table, now)
+}
+
 // StampEntry sets the time at which the record of a stored entry was made.
 func StampEntry(entry []byte, made time.Time) { record.StampEntry(entry, made) }
 

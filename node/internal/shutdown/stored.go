@@ -28,18 +28,18 @@ func (dr *Drainer) settle(ctx context.Context) error {
 
 	d.Settle()
 
-	ctx, cancel = context.WithTimeout(ctx, flushTimeout)
+	syncing, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 
-	if err := dr.Writer.Flush(ctx); err != nil {
+	if err := dr.Writer.Flush(syncing); err != nil {
 		return fmt.Errorf("failed to sync the store at the stop; async writes may be lost: %w", err)
 	}
 
-	if err := dr.Writer.SaveIdleTimes(ctx); err != nil {
+	if err := dr.Writer.SaveIdleTimes(syncing); err != nil {
 		dr.Log.WarnContext(ctx, "failed to store idle times; idle timeouts will restart", "err", err)
 	}
 
-	return nil
+	return dr.Writer.VerifyOwned(ctx)
 }
 
 // stopStored ends a durable node whose drain failed with cause. Its shards stay in the store.
