@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -84,4 +85,34 @@ func TestStopRewritesWhatTheStoreMissed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The mirror's store may be the copy that a restart resumes.
+func TestStopRewritesWhatAMirrorsStoreMissed(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
+		var forgets atomic.Bool
+
+		s.wrap = func(_ string, inner store.Store) store.Store { return forgetfulStore{inner, &forgets} }
+
+		cfg := release("1.0.0")
+		cfg.Shards, cfg.Mirrors = 1, 1
+
+		nodes := []*seguetest.Node{s.start(cfg), s.start(cfg)}
+		add(t, nodes[0], "other", 1)
+		s.Advance(10 * time.Second)
+
+		forgets.Store(true)
+		add(t, nodes[0], "victim", 1)
+		forgets.Store(false)
+
+		if err := s.Stop(nodes...); err != nil {
+			t.Fatal(err)
+		}
+
+		for _, n := range nodes {
+			if _, err := s.disk(n).Open().Get(t.Context(), 0, []byte("pc/victim\x00")); err != nil {
+				t.Errorf("the store of %s lacks the process: %v", s.configs[n].Name, err)
+			}
+		}
+	})
 }

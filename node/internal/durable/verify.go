@@ -19,9 +19,9 @@ const scanFactor = 4
 // versions maps processes to their versions.
 type versions map[segue.Address]uint64
 
-// VerifyOwned writes each process again whose version in an embedded store differs from that in memory. The node must
+// VerifyHeld writes each process again whose version in an embedded store differs from that in memory. The node must
 // have stopped serving. After a failure of the store, [Writer.LacksWrites] reports true.
-func (w *Writer) VerifyOwned(ctx context.Context) error {
+func (w *Writer) VerifyHeld(ctx context.Context) error {
 	if w.shared() || !w.verified() {
 		return nil
 	}
@@ -78,8 +78,8 @@ func (w *Writer) flushBounded(ctx context.Context) error {
 	return w.Flush(ctx)
 }
 
-// heldVersions returns the durable processes of an owned shard, and whether to scan its store. If most are passive,
-// it returns only those in memory.
+// heldVersions returns the durable processes of an owned or mirrored shard, and whether to scan its store. If most are
+// passive, it returns only those in memory.
 func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
 	d := w.Lifecycle.Driver()
 	held = versions{}
@@ -91,7 +91,7 @@ func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
 	}
 
 	d.Inspect(shard, func(r *handoff.Replica) {
-		if r.View().Owner != d.Self() || handoff.Loading(r) {
+		if (r.View().Owner != d.Self() && r.Role() != handoff.Mirroring) || handoff.Loading(r) {
 			return
 		}
 
@@ -156,7 +156,7 @@ func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lack
 			ver, lacks := lacking[e.Process]
 			_, ended := surplus[e.Process]
 
-			// A turn that was running at the stop may have changed the process since, and stores it by itself.
+			// A turn that was running at the stop, or an update from the owner, may have changed the process since.
 			if e.Lost || r.Works(e.Process) || (e.Exists && (!lacks || ver != e.Ver)) || (!e.Exists && !ended) {
 				return
 			}

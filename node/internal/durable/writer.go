@@ -79,7 +79,7 @@ type Writer struct {
 	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
 	rewrites   atomic.Int64 // shards whose repair has begun since the store was last whole
-	unverified atomic.Bool  // see [Writer.VerifyOwned]
+	unverified atomic.Bool  // see [Writer.VerifyHeld]
 
 	// Only the committing goroutine uses the fields below.
 

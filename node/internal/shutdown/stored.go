@@ -39,7 +39,7 @@ func (dr *Drainer) settle(ctx context.Context) error {
 		dr.Log.WarnContext(ctx, "failed to store idle times; idle timeouts will restart", "err", err)
 	}
 
-	return dr.Writer.VerifyOwned(ctx)
+	return dr.Writer.VerifyHeld(ctx)
 }
 
 // stopStored ends a durable node whose drain failed with cause. Its shards stay in the store.
