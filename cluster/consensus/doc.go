@@ -68,7 +68,8 @@
 //
 // [Raft.IsLeader] and [Raft.Leader] may be stale; only a successful Barrier or Propose proves leadership, and only
 // at that moment. The store cannot detect that its directory was replaced with an older copy, but the cluster can,
-// from the incarnation in [Identity]. A node with an in-memory store is permanently gone when its process exits.
+// from the incarnation in [Identity] and from [Raft.Timeline]. A node with an in-memory store is permanently gone
+// when its process exits.
 // The handling of disk failures does not cover snapshots: a failed snapshot is logged and retried while the log
 // keeps growing. Raft does not authenticate peers, so Config.Dial and Config.Listener must return only connections
 // to verified nodes of the same cluster.

@@ -277,7 +277,7 @@ func TestLeaderFindsDamage(t *testing.T) {
 		must(t, err)
 		b, err := io.ReadAll(file)
 		must(t, err)
-		_, err = file.WriteAt([]byte("T"), int64(strings.Index(string(b), "the damaged entry")))
+		_, err = file.WriteAt(flip(b, "the damaged entry"), 0) // a freed page may have the entry too
 		must(t, errors.Join(err, file.Close()))
 
 		fresh := newPeer(t, n, consensus.MemoryStore()).run(t)

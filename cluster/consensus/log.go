@@ -97,7 +97,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 		bytes += int64(len(values[i]))
 	}
 
-	err := d.append(d.spareOf(logs), func(tx *bbolt.Tx) error {
+	err := d.writeSparing("appending to the log", d.spareOf(logs), func(tx *bbolt.Tx) error {
 		if err := d.makeRoom(tx, bytes); err != nil {
 			return err
 		}

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/segue-cluster/segue/cluster/internal/timeline"
 )
 
 // fsm passes entries to the machine and remembers the configuration of the
@@ -16,6 +18,8 @@ type fsm struct {
 	machine      Machine
 	commitSignal changeSignal // signals a commit, or that a follower has entries beyond its commit index
 
+	timelineSignal changeSignal
+
 	mu          sync.Mutex // guards the fields below
 	servers     []raft.Server
 	known       []Server // servers, parsed
@@ -23,6 +27,7 @@ type fsm struct {
 	configIndex uint64 // 0: none is known
 	last        Position
 	done        uint64 // index up to which the machine has finished applying
+	timeline    timeline.Timeline
 }
 
 var (
@@ -32,9 +37,11 @@ var (
 
 // Apply is called by raft.
 func (f *fsm) Apply(l *raft.Log) any {
-	f.reached(Position{Term: l.Term, Index: l.Index})
+	previous := f.reached(Position{Term: l.Term, Index: l.Index})
 	f.commitSignal.broadcast()
+
 	defer f.markApplied(l.Index)
+	defer f.extendTimeline(l, previous.Index)
 
 	return f.machine.Apply(l.Index, l.AppendedAt, l.Data)
 }
@@ -47,11 +54,13 @@ func (f *fsm) markApplied(index uint64) {
 	f.done = max(f.done, index)
 }
 
-func (f *fsm) reached(p Position) {
+func (f *fsm) reached(p Position) (previous Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	f.last = p
+	previous, f.last = f.last, p
+
+	return previous
 }
 
 // StoreConfiguration is called by raft for every committed configuration, in

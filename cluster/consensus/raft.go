@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -51,7 +52,7 @@ type phase uint8
 
 const (
 	idle     phase = iota
-	founding       // Bootstrap writes to the store
+	founding       // Bootstrap or AbandonLog writes to the store
 	starting       // Raft is loading the store
 	running
 	draining // calls that have begun are finished, no new ones accepted
@@ -74,7 +75,7 @@ func New(cfg Config) (*Raft, error) {
 		cfg: cfg, self: cfg.Store.Identity().Node, fsm: &fsm{machine: cfg.Machine},
 		changing: make(chan struct{}, 1), inbox: make(chan raft.RPC), pulled: make(chan injection),
 	}
-	if err := r.loadConfiguration(); err != nil {
+	if err := errors.Join(r.loadConfiguration(), r.loadTimeline()); err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)
 	}
 

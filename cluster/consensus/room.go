@@ -105,11 +105,9 @@ func (d *disk) spareOf(logs []*raft.Log) int64 {
 	return logSpare
 }
 
-// append is like write, but leaves spare bytes of the preallocated space unused. If spare is not 0, and nothing
+// writeSparing is like write, but leaves spare bytes of the preallocated space unused. If spare is not 0, and nothing
 // was written for lack of space, it returns errFull, which is not fatal.
-func (d *disk) append(spare int64, fn func(tx *bbolt.Tx) error) error {
-	const what = "appending to the log"
-
+func (d *disk) writeSparing(what string, spare int64, fn func(tx *bbolt.Tx) error) error {
 	return d.run(what, func() error {
 		id, err := d.commit(what, spare, fn)
 		if spare == 0 || !noSpace(err) || d.has(id) {

@@ -39,6 +39,7 @@ func (r *Raft) Run(ctx context.Context) error {
 		Logger: newLogBridge(r.cfg.Logger, "raft transport"),
 	})
 
+	stored := r.Timeline()
 	h := newCommitNotifier(trans, r)
 	log := &resettableLog{LogStore: r.cfg.Store.raftLogs()}
 
@@ -69,6 +70,14 @@ func (r *Raft) Run(ctx context.Context) error {
 	helpers.Go(func() { h.run(l.stopped) })
 	helpers.Go(func() { r.tidy(l, h) })
 
+	ended, saved := make(chan struct{}), make(chan struct{})
+
+	go func() {
+		defer close(saved)
+
+		r.saveTimeline(stored, ended)
+	}()
+
 	select {
 	case <-ctx.Done():
 	case <-r.cfg.Store.failed():
@@ -78,6 +87,8 @@ func (r *Raft) Run(ctx context.Context) error {
 	hangUp()
 
 	err = shutdown(node, l, trans, r.cfg.Store)
+	close(ended)
+	r.await(saved, drainLimit) // a stalled disk must not block the stop
 	helpers.Wait()
 	r.setPhase(stopped, nil)
 

@@ -38,6 +38,16 @@ func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, c ra
 	return tidySink{sink, filepath.Join(s.dir, sink.ID()+snapshotTemp)}, nil
 }
 
+// clear deletes all snapshots of a store on disk.
+func (s snapshots) clear() error {
+	entries, err := os.ReadDir(s.dir)
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, e.Name())))
+	}
+
+	return errors.Join(err, syncDir(s.dir))
+}
+
 // removeAll removes the directories whose names match.
 func removeAll(pattern string) error {
 	dirs, err := filepath.Glob(pattern)

@@ -146,6 +146,10 @@ func load(dir string, d *disk, logger *slog.Logger) (*Store, error) {
 	s := &Store{disk: d, logs: d, stable: d, snaps: snapshots{files, filepath.Join(dir, snapshotsDir)}}
 	s.identity.Store(&id)
 
+	if err := s.dropAbandoned(); err != nil {
+		return nil, err
+	}
+
 	if err := s.reconcile(logger); err != nil {
 		return nil, err
 	}
