@@ -26,6 +26,10 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 		return nil, err
 	}
 
+	if c.branch.excludes(req.Start) {
+		return nil, fmt.Errorf("the Raft log of %s has diverged from the leader's: %w", req.Name, segue.ErrRetry)
+	}
+
 	if err := c.prepareJoin(ctx, &req); err != nil {
 		return nil, err
 	}

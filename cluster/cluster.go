@@ -53,6 +53,7 @@ type Cluster struct {
 	profiles  profiles
 	absences  absences
 	yielder   *yielder
+	branch    *branch
 	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.order]
 
 	remembered *ownership.Table // read-only table that the data directory held at startup
@@ -77,6 +78,7 @@ type Cluster struct {
 	departing atomic.Bool // the drain has ended, and this node asks to be removed
 	withdrawn atomic.Bool // Withdraw was called, so being fenced does not stop it from saving its copies
 
+	blank        atomic.Bool // this run began without a log of its branch, so it states no extLog
 	resignFailed atomic.Bool // Resign gave up, so the leader may have changed this node's vote unnoticed
 
 	metaMu   sync.Mutex    // keeps older gossip metadata from replacing newer
@@ -109,6 +111,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.onApplied, CheckRestore: c.follow})
 	c.yielder = &yielder{c: c, tracker: precedence.New(gossip.ForeignRetention)}
+	c.branch = &branch{c: c, diverged: map[uint64]time.Time{}}
 	c.holder = lease.NewHolder(c.cfg.Lease)
 	c.intros = newIntroductions(c.cfg.Introduced)
 
@@ -203,7 +206,7 @@ func (c *Cluster) assemble() error {
 		Store: c.store, Machine: c.machine, Listener: listener, Logger: c.cfg.Logger, OnFatal: c.onFatal,
 		Timing:     consensus.Timing{Heartbeat: c.cfg.stretch(consensus.DefaultHeartbeat)},
 		HoldsState: func() bool { return c.Joined() && !c.ending.Load() },
-		Dial:       func(ctx context.Context, id segue.NodeID) (net.Conn, error) { return c.Dial(ctx, id, transport.Raft) },
+		Dial:       c.branch.dialRaft,
 	})
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
@@ -242,7 +245,9 @@ func (c *Cluster) Close() error {
 func (c *Cluster) Dial(ctx context.Context, id segue.NodeID, proto string) (net.Conn, error) {
 	conn, err := c.transport.Dial(ctx, id, proto)
 	if err != nil {
-		c.exitIfFenced(err)
+		if id != c.id { // only a copy of this node refuses its ID
+			c.exitIfFenced(err)
+		}
 
 		return nil, err // the error already names the node and its address
 	}
@@ -370,9 +375,19 @@ func (c *Cluster) Run(ctx context.Context) error {
 	}
 
 	run(&lower, base, "data port", c.transport.Run)
+	run(&lower, base, "rpc", c.Peers.Run)
+
+	if err := c.branch.vet(ctx); err != nil {
+		errs <- fmt.Errorf("join: %w", errors.Join(err, c.gossip.Close()))
+
+		stop(err)
+		lower.Wait()
+
+		return c.closed(errs)
+	}
+
 	run(&lower, base, "gossip", c.gossip.Run)
 	run(&lower, base, "raft", c.raft.Run)
-	run(&lower, base, "rpc", c.Peers.Run)
 	run(&upper, ctx, "join", c.joiner.enter)
 	run(&upper, ctx, "observer", forever(c.observe))
 	run(&upper, ctx, "lease", forever(c.holdLease))
@@ -385,6 +400,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&upper, ctx, "checkpoints", forever(c.relayCheckpoints))
 	run(&upper, ctx, "removal", forever(c.watchRemoval))
 	run(&upper, ctx, "conditions", forever(c.watchConditions))
+	run(&upper, ctx, "branches", forever(c.branch.watch))
 	run(&upper, ctx, "process counts", forever(c.saveCounts))
 
 	<-ctx.Done()
@@ -434,7 +450,11 @@ func (c *Cluster) Returns() {
 }
 
 // introduced records a peer's handshake.
-func (c *Cluster) introduced(_ string, peer transport.Intro, _ time.Duration) { c.intros.came(&peer) }
+func (c *Cluster) introduced(_ string, peer transport.Intro, _ time.Duration) {
+	if peer.Node != c.id {
+		c.intros.came(&peer)
+	}
+}
 
 func (c *Cluster) onFatal(err error) {
 	c.fatal.Do(func() { c.cfg.OnFatal(err) })

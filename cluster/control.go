@@ -42,6 +42,7 @@ const (
 	opRestarted                  // leader: record that the sender's previous incarnation is confirmed dead
 	opLeaderDied                 // any node: replace a leader that is confirmed dead
 	opCampaign                   // a voter: start an election
+	opRewound                    // any member with a lease: record that the cluster has lost entries of the sender's log
 )
 
 // envelope is the body of a Request frame.
@@ -242,7 +243,7 @@ func (c *Cluster) control(ctx context.Context, from segue.NodeID, body []byte) (
 		}
 
 		return c.controlNode(ctx, e.Op, b)
-	case opAsk, opPromise, opProfile, opPull, opLogEnd, opRecover, opGeneration, opPredecessor, opCampaign:
+	case opAsk, opPromise, opProfile, opPull, opLogEnd, opRecover, opGeneration, opPredecessor, opCampaign, opRewound:
 		return c.controlPeer(ctx, from, &e)
 	}
 
@@ -269,6 +270,10 @@ func (c *Cluster) controlPeer(ctx context.Context, from segue.NodeID, e *envelop
 
 	if e.Op == opCampaign {
 		return nil, elector{c}.campaign(ctx, e.Body)
+	}
+
+	if e.Op == opRewound {
+		return nil, c.branch.recordRewind(ctx, from, e.Body)
 	}
 
 	if e.Op == opPromise {
@@ -312,7 +317,7 @@ func (c *Cluster) controlNode(ctx context.Context, o op, b *nodeBody) (any, erro
 	case opRemove:
 		return c.remove(b.Node)
 	case opStatus, opPropose, opJoin, opRenew, opAsk, opLeases, opCookie, opCounts, opPromise, opProfile, opPull, opLogEnd, opRecover,
-		opGeneration, opPredecessor, opCampaign:
+		opGeneration, opPredecessor, opCampaign, opRewound:
 	}
 
 	return nil, fmt.Errorf("request %d: %w", o, segue.ErrUnsupported)

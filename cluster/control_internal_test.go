@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/cookie"
 	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/timeline"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
@@ -22,6 +23,7 @@ func TestControlOnTheWire(t *testing.T) {
 
 	id := segue.NodeID{0xd0, 6: 0x40, 8: 0x80, 15: 1}
 	counts := []countBody{{Shard: 1, Processes: 2}}
+	spans := timeline.Timeline{{Term: 1, Began: 2, After: 3, Last: 4}}
 
 	for name, message := range map[string]any{
 		"envelope": &envelope{Op: opRenew, Body: []byte{0xc0}},
@@ -56,6 +58,8 @@ func TestControlOnTheWire(t *testing.T) {
 		"name":        &nameBody{Name: "shop_1@h"},
 		"predecessor": &predecessorBody{Run: nodeBody{Node: id, Inc: 1, Start: 2}, Leader: id},
 		"campaign":    &campaignBody{Term: 1},
+		"rewound":     &rewoundBody{Start: 1, Timeline: spans, Owned: []segue.ShardID{2}},
+		"branch":      &branchReport{Timeline: spans, Joined: true, Leased: true, Addr: "h:1"},
 		"said":        &askBody{Bytes: []byte{1}},
 		"past": &fsm.Metadata{
 			Events: history.Past{From: 1, Events: []history.Event{{

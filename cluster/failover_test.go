@@ -173,7 +173,14 @@ func TestCopyWaitsForTheLease(t *testing.T) {
 
 				cfg := configs[victim]
 				cfg.DataDir, cfg.Join = copyDir(t, cfg.DataDir), []string{nodes[2].GossipAddr()}
-				twin := bed.start(t, cfg)
+
+				twin, err := bed.newNode(cfg, t.Output())
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				bed.network.Cut(twin.host, nodes[victim].host) // a copy that reaches its original exits
+				twin.run(t)
 
 				if took := nodes[2].untilReplaced(t, nodes[victim]); nodes[victim].Leased() {
 					t.Errorf("the node was replaced after %v and still serves", took)

@@ -89,6 +89,10 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 		return err
 	}
 
+	if _, superseded := j.c.branch.supersededBy(); superseded {
+		return errSuperseded
+	}
+
 	if j.raft.HasState() {
 		return j.join(ctx)
 	}

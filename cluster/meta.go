@@ -37,7 +37,7 @@ func (c *Cluster) intro() transport.Intro {
 
 	return transport.Intro{
 		ClusterID: id, Generation: generation, Node: c.id, Name: c.cfg.Name.String(), Start: c.start,
-		ProtoMin: protoMin, ProtoMax: protoMax, Build: segue.Version, Ext: c.cfg.Introduce,
+		ProtoMin: protoMin, ProtoMax: protoMax, Build: segue.Version, Ext: c.introExt(),
 	}
 }
 
@@ -128,8 +128,14 @@ func (c *Cluster) viewAddrs(f func(t *ownership.Table)) {
 }
 
 // resolve returns the address of a node's data port from gossip or, if the node is not live there, from the table.
+// A branch in service keeps to its own runs, although a copy of a data directory may gossip under the same ID.
 func (c *Cluster) resolve(id segue.NodeID) (string, bool) {
-	if m, ok := c.gossip.Lookup(id); ok && m.Status.Live() && m.DataAddr != "" {
+	m, ok := c.branch.incumbent(id)
+	if !ok {
+		m, ok = c.gossip.Lookup(id)
+	}
+
+	if ok && m.Status.Live() && m.DataAddr != "" && (!c.branch.excludes(m.Start) || !c.branch.inService()) {
 		return m.DataAddr, true
 	}
 

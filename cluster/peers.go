@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // extLog is the handshake entry that holds a node's last log index at startup, as 8 big-endian bytes. It is part
@@ -34,7 +35,33 @@ func (c *Cluster) introduce() error {
 	ext[extObserver] = []byte{}
 	c.cfg.Introduce = ext
 
+	id := c.store.Identity()
+	c.blank.Store(id.Incarnation == 0 && id.Cluster != [16]byte{})
+
 	return nil
+}
+
+// introExt returns the entries of a handshake. The timeline gets the space that the others leave in the frame.
+func (c *Cluster) introExt() map[string][]byte {
+	const reserved, spanSize = 1 << 10, 48 // upper bounds, for the other fields of the handshake and for one span
+
+	ext, s := maps.Clone(c.cfg.Introduce), c.branch.report()
+	free := wire.MaxControl - reserved
+
+	for name, value := range ext {
+		free -= len(name) + len(value)
+	}
+
+	if free > 0 {
+		s.Timeline = s.Timeline[max(0, len(s.Timeline)-free/spanSize):]
+		ext[extBranch], _ = wire.Marshal(&s) // its types always encode
+	}
+
+	if c.blank.Load() { // peers would take an abandoned log for a stale copy
+		delete(ext, extLog)
+	}
+
+	return ext
 }
 
 // A peerError refuses a peer whose data directory is outdated.
@@ -48,44 +75,83 @@ func (e *peerError) Error() string {
 // Unwrap returns the error whose code is sent to the peer.
 func (*peerError) Unwrap() error { return segue.ErrFenced }
 
-// checkPeer refuses a peer that has a stale copy of a data directory, or that a recovery from quorum loss
-// excluded. It accepts other members of an older generation, because they are about to adopt the current one. It
-// also accepts peers of a newer generation, from which this node learns whether it is still a member. Until this
-// node has a table, it refuses no peer.
-func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
-	var (
-		m          ownership.Member
-		known      bool
-		awaited    bool
-		generation uint64
-	)
+// checkPeer refuses a peer that a recovery from quorum loss excluded, or that runs on a copy of a data directory. It
+// accepts other members of an older generation, because they are about to adopt the current one. It also accepts
+// peers of a newer generation, from which this node learns whether it is still a member.
+//
+// A peer exits if it is refused with [segue.ErrFenced]. Within a generation, a peer that has a lease never is.
+func (c *Cluster) checkPeer(proto string, peer transport.Intro) error {
+	if peer.Node == c.id && peer.Start != c.start {
+		return &peerError{fmt.Sprintf("%s and %s run on the same data directory or copies of it", peer.Name, c.cfg.Name)}
+	}
 
-	c.machine.View(func(t *ownership.Table) {
-		m, known = t.Members[peer.Node]
-		generation, awaited = t.Generation, t.Awaited(peer.Node)
-	})
+	if err := c.checkGeneration(&peer); err != nil {
+		return err
+	}
+
+	s, stated := branchOf(&peer)
+
+	if _, generation := c.identityOfCluster(); stated && peer.Generation == generation && c.branch.meet(&peer, &s) {
+		return c.branch.refusal(proto, &peer, &s)
+	}
 
 	// An incarnation is the log index of its Join, so a log that ends before m.Inc comes from a stale copy of the
 	// directory. The exception is a node that exited before it received its Join entry. It is recognized by its
 	// claim, the part of the start token that changes only after the node has seen a join succeed.
-	if end := peer.Ext[extLog]; known && !sameClaim(m.Start, peer.Start) && len(end) == 8 && binary.BigEndian.Uint64(end) < uint64(m.Inc) {
+	m := c.lastJoin(peer.Node, stated && !s.Joined)
+	if end := peer.Ext[extLog]; !sameClaim(m.Start, peer.Start) && len(end) == 8 && binary.BigEndian.Uint64(end) < uint64(m.Inc) {
+		if s.Leased {
+			return fmt.Errorf("%s has a lease, but %s follows a copy of its data directory: %w", peer.Name, c.cfg.Name, segue.ErrRetry)
+		}
+
 		return &peerError{fmt.Sprintf("%s has a stale copy of the data directory of node %s, from before incarnation %d",
 			peer.Name, peer.Node, m.Inc)}
 	}
 
-	if older := peer.Generation != 0 && peer.Generation < generation; older && (!known || (m.Fenced && !awaited)) {
-		return &peerError{fmt.Sprintf("%s belongs to generation %d and was fenced when the cluster was recovered as generation %d",
-			peer.Name, peer.Generation, generation)}
-	}
+	return c.branch.duplicate(proto, &peer, &s)
+}
 
-	return nil
+// checkGeneration refuses a peer that a recovery from quorum loss excluded.
+func (c *Cluster) checkGeneration(peer *transport.Intro) (err error) {
+	c.machine.View(func(t *ownership.Table) {
+		m, known := t.Members[peer.Node]
+
+		if older := peer.Generation != 0 && peer.Generation < t.Generation; older && (!known || (m.Fenced && !t.Awaited(peer.Node))) {
+			err = &peerError{fmt.Sprintf("%s belongs to generation %d and was fenced when the cluster was recovered as generation %d",
+				peer.Name, peer.Generation, t.Generation)}
+		}
+	})
+
+	return err
+}
+
+// lastJoin returns a node's entry in the table, or the zero Member. After a restart of all nodes, the table lags until
+// there is a leader. A peer that is starting too is therefore judged by the committed part of the stored log.
+func (c *Cluster) lastJoin(node segue.NodeID, starting bool) (m ownership.Member) {
+	stored, committed := c.remembered.Members[node], c.raft.Timeline().End()
+
+	c.machine.View(func(t *ownership.Table) {
+		m = t.Members[node]
+
+		if inc := uint64(stored.Inc); starting && t.Index < inc && inc <= committed {
+			m = stored
+		}
+	})
+
+	return m
 }
 
 // exitIfFenced stops this node if err shows that a peer refused it as fenced.
 func (c *Cluster) exitIfFenced(err error) {
-	if own := new(peerError); !errors.As(err, &own) && errors.Is(err, segue.ErrFenced) {
+	if refusedAsFenced(err) {
 		c.onFatal(err)
 	}
+}
+
+func refusedAsFenced(err error) bool {
+	own := new(peerError)
+
+	return !errors.As(err, &own) && errors.Is(err, segue.ErrFenced)
 }
 
 func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error) {
@@ -118,7 +184,7 @@ func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
 		}
 
 		s, err := c.statusOf(ctx, m.Node)
-		if err == nil && !s.Leader.IsZero() {
+		if err == nil && !s.Leader.IsZero() && !c.branch.excludes(s.Start) {
 			return s.Leader, nil
 		}
 

@@ -71,7 +71,7 @@ func TestOlderPeers(t *testing.T) {
 		{transport.Intro{Node: lost, Generation: 2}, false},
 		{transport.Intro{Node: lost, Generation: 3}, false},
 	} {
-		if err := c.checkPeer("", tt.peer); errors.Is(err, segue.ErrFenced) != tt.refused {
+		if err := c.checkGeneration(&tt.peer); errors.Is(err, segue.ErrFenced) != tt.refused {
 			t.Errorf("node %s of generation %d: %v, want refused %v", tt.peer.Node, tt.peer.Generation, err, tt.refused)
 		}
 	}

@@ -33,14 +33,18 @@ func (c *Cluster) twin(req ownership.Join) error {
 	case first == 0:
 		return segue.ErrNoLeader
 	case heard > first+int64(lease.RenewEvery): // the margin excludes a renewal that was in flight when its sender crashed
-		return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
-			"data directory: %w",
-			m.Name, m.Addrs.Gossip, segue.ErrFenced)
+		return twinError(&m)
 	case heard > 0 && time.Duration(c.cfg.Clock()-first) < twinWait, witness{c}.mayServeElsewhere(&m, &req):
 		return fmt.Errorf("checking whether the previous incarnation of node %s has exited: %w", req.Node, segue.ErrRetry)
 	}
 
 	return nil
+}
+
+// twinError ends a node because its original, m, is running.
+func twinError(m *ownership.Member) error {
+	return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
+		"data directory: %w", m.Name, m.Addrs.Gossip, segue.ErrFenced)
 }
 
 // mayServeElsewhere reports whether a member may still serve at another address than the one from which its node asks

@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/timeline"
+	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// extBranch is the handshake entry that holds a [branchReport]. It is part of the wire format.
+const extBranch = "branch"
+
+const (
+	// electionHold is how long a starting node leaves elections to a peer that knows of committed entries that this
+	// node lacks. It is bounded because that peer may be unable to lead.
+	electionHold = 10 * time.Second
+	maxDiverged  = 256 // runs that are remembered as belonging to another branch
+)
+
+// A branchReport says which history a node follows, and whether that history is in service. It is part of the wire format.
+type branchReport struct {
+	Timeline timeline.Timeline `msgpack:"t"`
+	Joined   bool              `msgpack:"j"`
+	Leased   bool              `msgpack:"l"`
+	Addr     string            `msgpack:"a"` // its gossip address, "" until gossip runs
+}
+
+// branchOf returns false for a peer that runs Segue 0.5.0 or earlier.
+func branchOf(peer *transport.Intro) (s branchReport, stated bool) {
+	if b, sent := peer.Ext[extBranch]; !sent || wire.UnmarshalOpen(b, &s, controlLimits()) != nil {
+		return branchReport{}, false
+	}
+
+	return s, true
+}
+
+// A branch keeps this node's history apart from those that copies of data directories begin: clones that run next to
+// their originals, and restored snapshots. It learns of them from handshakes. A branch in service never gives way.
+// See docs/internals/branches.md.
+type branch struct {
+	c *Cluster
+
+	mu       sync.Mutex           // guards the fields below
+	diverged map[uint64]time.Time // the runs of other branches, by start token, with their last handshakes
+	rival    segue.NodeID         // the latest of them that had a lease, or zero
+	agreed   time.Time            // the last handshake with a peer that had a lease in this branch
+	ahead    uint64               // the highest index that a peer of this branch knew to be committed
+	aheadAt  time.Time
+}
+
+func (b *branch) report() branchReport {
+	c := b.c
+
+	return branchReport{Timeline: c.raft.Timeline(), Joined: c.Joined(), Leased: c.Leased(), Addr: c.AdvertisedAddr()}
+}
+
+// meet records the handshake of a peer of this generation, and reports whether it belongs to another branch.
+func (b *branch) meet(peer *transport.Intro, s *branchReport) bool {
+	relation := timeline.Compare(b.c.raft.Timeline(), s.Timeline)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if relation == timeline.Diverged {
+		if len(b.diverged) >= maxDiverged {
+			oldest := slices.MinFunc(slices.Collect(maps.Values(b.diverged)), time.Time.Compare)
+			maps.DeleteFunc(b.diverged, func(_ uint64, met time.Time) bool { return met.Equal(oldest) })
+		}
+
+		b.diverged[peer.Start] = time.Now()
+
+		if s.Leased {
+			b.rival = peer.Node
+		}
+
+		return true
+	}
+
+	delete(b.diverged, peer.Start)
+
+	if relation == timeline.Agree && s.Leased {
+		b.agreed, b.rival = time.Now(), segue.NodeID{}
+	}
+
+	if end := s.Timeline.End(); end > b.ahead {
+		b.ahead, b.aheadAt = end, time.Now()
+	}
+
+	return false
+}
+
+// excludes reports whether a run is known to belong to another branch.
+func (b *branch) excludes(start uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	_, met := b.diverged[start]
+
+	return met
+}
+
+// readmit withdraws the exclusion of a run that has given up its branch.
+func (b *branch) readmit(start uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	delete(b.diverged, start)
+}
+
+// reset forgets the other branches, after this node has given up its own.
+func (b *branch) reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	clear(b.diverged)
+	b.rival = segue.NodeID{}
+}
+
+// inService reports whether this node or a peer has held a lease in this branch within [Config].FenceAfter.
+func (b *branch) inService() bool {
+	if gap, had := b.c.Unleased(); had && gap < b.c.cfg.FenceAfter {
+		return true
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	return !b.agreed.IsZero() && time.Since(b.agreed) < b.c.cfg.FenceAfter
+}
+
+// supersededBy returns a node that serves in another branch while this one is out of service.
+func (b *branch) supersededBy() (segue.NodeID, bool) {
+	b.mu.Lock()
+	rival := b.rival
+	b.mu.Unlock()
+
+	return rival, !rival.IsZero() && !b.inService()
+}
+
+// refusal returns why a connection with a peer of another branch is refused. Control requests pass while either
+// side may have to give way to the other.
+func (b *branch) refusal(proto string, peer *transport.Intro, s *branchReport) error {
+	if proto == transport.RPC && (!s.Leased || !b.inService()) {
+		return nil
+	}
+
+	return fmt.Errorf("the Raft logs of %s and %s have diverged, because data directories were copied or restored: %w",
+		peer.Name, b.c.cfg.Name, segue.ErrRetry)
+}
+
+// incumbent returns the run of a node that the table lists, if gossip shows it live. The table counts only while this
+// node has a lease, so that a majority that restarts at other addresses is not shut out.
+func (b *branch) incumbent(id segue.NodeID) (gossip.Member, bool) {
+	if !b.c.Leased() {
+		return gossip.Member{}, false
+	}
+
+	m, peers := b.c.record(id), b.c.gossip.Members()
+
+	i := slices.IndexFunc(peers, func(g gossip.Member) bool { return g.Node == id && g.Start == m.Start && g.Status.Live() })
+	if i < 0 || m.Fenced {
+		return gossip.Member{}, false
+	}
+
+	return peers[i], true
+}
+
+// duplicate refuses a second run of a member that is live at another address. The peer may only ask to join, which
+// [Cluster.twin] decides.
+func (b *branch) duplicate(proto string, peer *transport.Intro, s *branchReport) error {
+	if s.Addr == "" || (proto != transport.Raft && !s.Leased) {
+		return nil
+	}
+
+	if g, live := b.incumbent(peer.Node); live && g.Start != peer.Start && g.GossipAddr.String() != s.Addr {
+		return fmt.Errorf("%s has the ID of %s, which appears to be running at %s: %w", peer.Name, g.Name, g.GossipAddr, segue.ErrRetry)
+	}
+
+	return nil
+}
+
+// dialRaft connects Raft to a peer, unless this node lacks an entry that is known to be committed. Such a node could
+// win an election only with the votes of restored directories, and would then overwrite the entry.
+func (b *branch) dialRaft(ctx context.Context, id segue.NodeID) (net.Conn, error) {
+	c := b.c
+
+	conn, err := c.transport.Dial(ctx, id, transport.Raft)
+	if err != nil {
+		c.exitIfFenced(err)
+
+		return nil, err // the error already names the node and its address
+	}
+
+	var committed uint64
+
+	peer := conn.Peer()
+	if _, generation := c.identityOfCluster(); peer.Generation == generation {
+		s, _ := branchOf(&peer)
+		committed = s.Timeline.End()
+	}
+
+	b.mu.Lock()
+	if !c.Joined() && time.Since(b.aheadAt) < electionHold {
+		committed = max(committed, b.ahead)
+	}
+	b.mu.Unlock()
+
+	if last := c.raft.Progress().LastIndex; last != 0 && last < committed { // it is 0 until Raft has started
+		_ = conn.Close()
+
+		return nil, fmt.Errorf("this node's log ends at entry %d, but entry %d is committed: %w", last, committed, segue.ErrRetry)
+	}
+
+	return conn, nil
+}

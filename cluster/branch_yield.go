@@ -1,0 +1,308 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/timeline"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/transport"
+)
+
+const (
+	// A start waits this long for its own former address, and then for its former peers. Nodes that respond later are
+	// judged by their handshakes.
+	originalTimeout = time.Second
+	greetTimeout    = 500 * time.Millisecond
+	maxGreeted      = 8
+
+	branchEvery    = time.Second      // interval between checks for other branches
+	rewoundTimeout = 30 * time.Second // limits opRewound, which appends an entry for each shard
+)
+
+// errSuperseded keeps a node from joining until it has given up its branch.
+var errSuperseded = errors.New("the running cluster lacks committed entries of this node's Raft log; recording the loss")
+
+// rewoundBody is the request of opRewound. It is part of the wire format.
+type rewoundBody struct {
+	Start    uint64            `msgpack:"s"`
+	Timeline timeline.Timeline `msgpack:"t"`
+	Owned    []segue.ShardID   `msgpack:"o"` // the sender's shards, according to its own log
+}
+
+// vet checks the data directory against the nodes that it names. It runs before gossip and Raft, so that a copy can
+// neither attract its original's traffic nor vote.
+func (b *branch) vet(ctx context.Context) error {
+	if err := b.findOriginal(ctx); err != nil {
+		return err
+	}
+
+	if err := b.greetFormerPeers(ctx); err != nil {
+		return err
+	}
+
+	rival, superseded := b.supersededBy()
+	if !superseded {
+		return nil
+	}
+
+	yielded, err := b.yield(ctx, rival, b.c.remembered)
+	if yielded {
+		b.c.blank.Store(true)
+		b.reset()
+	}
+
+	return err
+}
+
+// findOriginal returns an error if another run of this node responds at the address that the directory records.
+func (b *branch) findOriginal(ctx context.Context) error {
+	c := b.c
+
+	m := c.remembered.Members[c.id]
+	if m.Addrs.Data == "" || m.Addrs.Data == c.boundData().String() {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
+	defer cancel()
+
+	conn, err := c.transport.Dial(ctx, c.id, transport.RPC)
+	if err == nil { // this run has responded
+		_ = conn.Close()
+	}
+
+	if errors.Is(err, segue.ErrFenced) { // both sides of [Cluster.checkPeer] refuse another run with their own ID
+		return twinError(&m)
+	}
+
+	return nil
+}
+
+// greetFormerPeers exchanges handshakes with the members that the directory names, until one confirms that this
+// branch is in service. It returns an error if a peer refuses the directory.
+func (b *branch) greetFormerPeers(ctx context.Context) error {
+	c := b.c
+
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(c.remembered.Members)), func(m ownership.Member) bool { return m.Node == c.id })
+	rank := map[bool]int{true: 1}
+	slices.SortFunc(peers, func(x, y ownership.Member) int { // long-lived members have the longest timelines
+		return cmp.Or(cmp.Compare(rank[x.Fenced], rank[y.Fenced]), cmp.Compare(x.Inc, y.Inc))
+	})
+
+	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+	defer cancel()
+
+	var greeting sync.WaitGroup
+
+	refusals := make([]error, min(len(peers), maxGreeted))
+	for i := range refusals {
+		greeting.Go(func() {
+			conn, err := c.Dial(ctx, peers[i].Node, transport.RPC)
+			if err == nil {
+				_ = conn.Close()
+			}
+
+			if refusedAsFenced(err) {
+				refusals[i] = err
+			}
+
+			if b.inService() {
+				cancel()
+			}
+		})
+	}
+
+	greeting.Wait()
+
+	return cmp.Or(refusals...)
+}
+
+// yield has the branch of a rival record the loss of this one, and then abandons this node's log. The records keep
+// the node's copies of shards from being deleted. It returns false, without an error, if it should be retried.
+func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.Table) (yielded bool, _ error) {
+	c := b.c
+
+	req := &rewoundBody{Start: c.start, Timeline: c.raft.Timeline()}
+
+	for id, s := range own.All() {
+		if s.Owner == c.id {
+			req.Owned = append(req.Owned, id)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, rewoundTimeout)
+	defer cancel()
+
+	switch err := c.ask(ctx, rival, opRewound, req, nil); {
+	case errors.Is(err, segue.ErrFenced) && !c.Joined():
+		return false, err
+	case err != nil: // a member is not ended by a branch that refuses it: its own may only lack a quorum
+		c.cfg.Logger.DebugContext(ctx, "failed to report a diverged Raft log", "to", rival, "err", err)
+
+		return false, nil
+	}
+
+	c.cfg.Logger.ErrorContext(ctx, "the cluster went back in time; replacing this node's newer Raft log", "next", "segue losses")
+
+	if err := c.raft.AbandonLog(); err != nil {
+		return false, fmt.Errorf("data directory: %w", err)
+	}
+
+	return true, nil
+}
+
+// watch acts on the branches that this node meets after its start, until ctx is done.
+func (b *branch) watch(ctx context.Context) {
+	c := b.c
+
+	var marked []uint64
+
+	for clock.Pause(ctx, branchEvery) {
+		marked = b.markCopies(ctx, marked)
+
+		rival, superseded := b.supersededBy()
+		if !superseded {
+			continue
+		}
+
+		own := c.remembered
+		if c.Joined() {
+			c.machine.View(func(t *ownership.Table) { own = t.Clone() })
+		}
+
+		yielded, err := b.yield(ctx, rival, own)
+		if yielded {
+			err = fmt.Errorf("the cluster went back in time, and has recorded the loss; restart this node with the same data directory, "+
+				"which may hold newer state: %w", segue.ErrFenced)
+		}
+
+		if err != nil {
+			c.onFatal(err)
+
+			return
+		}
+	}
+}
+
+// markCopies has the leader commit a command without effect when gossip shows a second run of a live member. The log
+// of an idle cluster would otherwise remain a prefix of the log that its copies write. It returns the start tokens of
+// the runs for which that was done.
+func (b *branch) markCopies(ctx context.Context, marked []uint64) []uint64 {
+	c := b.c
+	if !c.raft.IsLeader() {
+		return nil
+	}
+
+	var copies []uint64
+
+	for _, g := range c.gossip.Members() {
+		if !g.Status.Live() || c.record(g.Node).Start == g.Start {
+			continue
+		}
+
+		if original, live := b.incumbent(g.Node); live && original.GossipAddr != g.GossipAddr {
+			copies = append(copies, g.Start)
+		}
+	}
+
+	if !slices.ContainsFunc(copies, func(start uint64) bool { return !slices.Contains(marked, start) }) {
+		return copies
+	}
+
+	var unchanged ownership.SetLevel
+
+	c.machine.View(func(t *ownership.Table) { unchanged.Level = t.Level })
+
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+
+	if _, err := c.proposeAsLeader(ctx, unchanged); err != nil {
+		return marked
+	}
+
+	return copies
+}
+
+// recordRewind handles opRewound. It believes only a member that has not joined since the histories diverged. Any
+// other sender ran on a copy, apart from this cluster.
+func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, request []byte) error {
+	c := b.c
+
+	req, err := open[rewoundBody](request)
+	if err != nil {
+		return err
+	}
+
+	own, m := c.raft.Timeline(), c.record(from)
+	common := timeline.Common(own, req.Timeline)
+
+	if g, live := b.incumbent(from); !c.Leased() || timeline.Compare(own, req.Timeline) != timeline.Diverged || (live && g.Start != req.Start) {
+		return fmt.Errorf("%s cannot confirm that the cluster went back in time: %w", c.cfg.Name, segue.ErrRetry)
+	}
+
+	if m.Inc == 0 || uint64(m.Inc) > common {
+		return &peerError{fmt.Sprintf("the Raft log of node %s has diverged from that of the running cluster", from)}
+	}
+
+	c.cfg.Logger.ErrorContext(ctx, "the cluster went back in time; recording a loss for its shards",
+		"witness", m.Name, "after_index", common, "next", "segue losses")
+
+	var reports errgroup.Group
+
+	reports.SetLimit(maxDuties)
+
+	for id := range segue.ShardID(c.Shards()) {
+		reports.Go(func() error { return b.reportRewound(ctx, id, &m, slices.Contains(req.Owned, id)) })
+	}
+
+	if err := reports.Wait(); err != nil { // drop err's code, which could end the sender
+		return fmt.Errorf("record the losses: %s: %w", err.Error(), segue.ErrRetry)
+	}
+
+	b.readmit(req.Start)
+
+	return nil
+}
+
+// reportRewound records that a shard may lack the writes of a lost branch. That is not so if a shared store has the
+// shard, or if it belongs to the witness of that branch in both.
+func (b *branch) reportRewound(ctx context.Context, id segue.ShardID, witness *ownership.Member, owned bool) error {
+	c := b.c
+
+	report := ownership.ReportLoss{
+		Shard: ownership.ShardEpoch{Shard: id}, Node: witness.Node, Inc: witness.Inc, Count: 1, Names: []string{string(coverage.Rewound)},
+	}
+	due := false
+
+	c.machine.View(func(t *ownership.Table) {
+		s := t.At(id)
+		intact := s.Owner.IsZero() || c.machine.OwnerStorage(s) == ownership.StorageShared || (owned && s.OwnerInc == witness.Inc)
+
+		if !intact {
+			report, due = report.Next(t)
+		}
+	})
+
+	if !due {
+		return nil
+	}
+
+	r, err := c.Propose(ctx, report)
+	if err != nil {
+		return err
+	}
+
+	return r.Err()
+}

@@ -1,0 +1,292 @@
+//go:build scenarios
+
+package admission_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+const trioShards = 6
+
+// A trio is a cluster of three voters with mirrors and embedded stores, whose data directories are copied.
+type trio struct {
+	*site
+
+	nodes    [3]*testcluster.Node
+	dirs     [3]string
+	machines [3]string
+}
+
+func simulateTrio(t *testing.T, test func(c *trio)) {
+	t.Helper()
+
+	synctest.Test(t, func(t *testing.T) {
+		c := &trio{site: &site{t: t, balances: map[string]int64{}}, machines: [3]string{"a", "b", "c"}}
+		c.Cluster = testcluster.New(t, testcluster.Config{Latency: time.Millisecond, PollInterval: 100 * time.Millisecond})
+		c.dirs = [3]string{t.TempDir(), t.TempDir(), t.TempDir()}
+		c.boot(0, 1, 2)
+		c.settle()
+		c.populate(c.nodes[0])
+		test(c)
+	})
+}
+
+func (c *trio) boot(which ...int) {
+	for _, i := range which {
+		cfg := node.Config{
+			Name: c.machines[i], DataDir: c.dirs[i], Shards: trioShards, Expect: 3, Voters: 3, Durability: node.DurabilitySync,
+			Mirrors: 1, Kinds: []node.Kind{accountKind[int32](true)},
+		}
+		for _, name := range c.machines {
+			cfg.Join = append(cfg.Join, c.Addr(name))
+		}
+
+		c.nodes[i] = c.Launch(cfg)
+	}
+
+	c.keeper = c.nodes[which[0]]
+}
+
+func (c *trio) settle() {
+	c.t.Helper()
+	c.AwaitWithin(3*time.Minute, "all shards are mirrored and all nodes vote", func() bool {
+		s, err := c.keeper.Admin().Status(c.t.Context())
+
+		return err == nil && s.Shards.Mirrored == trioShards && s.Shards.Moving == 0 && s.VotersHealthy == 3
+	})
+	c.Advance(3 * time.Second)
+}
+
+// snapshot copies the three data directories at one instant.
+func (c *trio) snapshot() (copies [3]string) {
+	synctest.Wait()
+
+	for i, dir := range c.dirs {
+		copies[i] = c.t.TempDir()
+		c.check(os.CopyFS(copies[i], os.DirFS(c.Dir(dir))))
+	}
+
+	return copies
+}
+
+// clone returns a trio on other machines, with copies of the data directories. It is not started.
+func (c *trio) clone() *trio {
+	return &trio{site: &site{Cluster: c.Cluster, t: c.t}, dirs: c.snapshot(), machines: [3]string{"x", "y", "z"}}
+}
+
+func (c *trio) wantIntact() {
+	c.t.Helper()
+
+	for _, n := range c.nodes {
+		if n.Returned() {
+			c.t.Fatalf("%s has exited: %v", n.Name(), n.Wait())
+		}
+
+		c.wantLost(n)
+	}
+}
+
+func (c *trio) wantFenced(n *testcluster.Node) {
+	c.t.Helper()
+
+	if err := c.WaitExit(n); !errors.Is(err, segue.ErrFenced) {
+		c.t.Errorf("%s exited with %v, want %v", n.Name(), err, segue.ErrFenced)
+	}
+}
+
+func TestClonesOfRunningNodesExit(t *testing.T) {
+	simulateTrio(t, func(c *trio) {
+		clones := c.clone()
+		clones.boot(0, 1, 2)
+
+		for _, n := range clones.nodes {
+			c.wantFenced(n)
+		}
+
+		c.wantIntact()
+	})
+}
+
+// Clones that cannot reach their originals become a cluster, in a later term. The originals are idle meanwhile, so
+// that their log remains a prefix of the clones'.
+func TestEstablishedClonesDoNotEndTheCluster(t *testing.T) {
+	for name, started := range map[string][]int{"all": {0, 1, 2}, "a majority": {0, 1}} {
+		t.Run(name, func(t *testing.T) {
+			simulateTrio(t, func(c *trio) {
+				c.Partition(c.nodes[:]...)
+
+				clones := c.clone()
+				clones.boot(started...)
+				c.WaitReady(clones.nodes[0], clones.nodes[1])
+				c.Heal()
+				c.Advance(2 * time.Minute)
+				c.populate(c.nodes[0])
+				c.wantIntact()
+
+				c.Kill(c.nodes[2])
+				c.boot(2)
+				c.WaitReady(c.nodes[2])
+				c.settle()
+				c.wantIntact()
+				c.Kill(clones.nodes[:len(started)]...)
+			})
+		})
+	}
+}
+
+func TestAllNodesRestartAtOtherAddresses(t *testing.T) {
+	simulateTrio(t, func(c *trio) {
+		c.Kill(c.nodes[:]...)
+		c.Partition(c.nodes[:]...) // the former addresses are silent
+		c.machines = [3]string{"x", "y", "z"}
+		c.boot(0, 1, 2)
+		c.settle()
+		c.wantIntact()
+	})
+}
+
+func TestMajorityRestartsWithoutTheThirdNode(t *testing.T) {
+	simulateTrio(t, func(c *trio) {
+		c.Kill(c.nodes[:]...)
+		c.boot(1, 2)
+		c.WaitReady(c.nodes[1], c.nodes[2])
+		c.Advance(time.Minute) // the third node is fenced
+		c.wantLost(c.nodes[1])
+
+		c.boot(0)
+		c.settle()
+		c.wantIntact()
+	})
+}
+
+// No node has a table yet when the stale one connects.
+func TestStaleDirectoryIsRefusedAfterAFullStop(t *testing.T) {
+	simulateTrio(t, func(c *trio) {
+		c.Kill(c.nodes[:]...)
+		old := c.snapshot()
+		c.boot(0, 1, 2)
+		c.settle()
+		c.populate(c.nodes[0])
+		c.Kill(c.nodes[:]...)
+
+		c.dirs[0] = old[0]
+		c.boot(1, 0)
+		c.wantFenced(c.nodes[0])
+
+		c.dirs[0] = c.t.TempDir()
+		c.boot(2)
+		c.WaitReady(c.nodes[1], c.nodes[2])
+		c.boot(0)
+		c.settle()
+		c.wantIntact()
+	})
+}
+
+// The directories of two voters go back in time, and the third has the only record of the later writes.
+func TestRestoredMajority(t *testing.T) {
+	startPair := func(c *trio) {
+		c.boot(1, 2)
+		c.WaitReady(c.nodes[1], c.nodes[2])
+		c.Advance(10 * time.Second)
+	}
+
+	for name, tt := range map[string]struct {
+		restarted bool // since the snapshot, so that both branches have the same term
+		start     func(c *trio)
+	}{
+		"the intact node starts last": {start: func(c *trio) { startPair(c); c.boot(0) }},
+		"after a restart":             {restarted: true, start: func(c *trio) { startPair(c); c.boot(0) }},
+		"all start together":          {start: func(c *trio) { c.boot(0, 1, 2) }},
+		"at other addresses": {start: func(c *trio) {
+			c.machines = [3]string{"x", "y", "z"}
+			startPair(c)
+			c.boot(0)
+			c.wantFenced(c.nodes[0])
+			c.boot(0)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateTrio(t, func(c *trio) {
+				old := c.snapshot()
+
+				if tt.restarted {
+					c.Kill(c.nodes[:]...)
+					c.boot(0, 1, 2)
+					c.settle()
+				}
+
+				c.populate(c.nodes[0])
+				held := c.shardsOn(c.nodes[0])
+				c.Kill(c.nodes[:]...)
+
+				c.dirs[1], c.dirs[2] = old[1], old[2]
+				tt.start(c)
+				c.settle()
+				c.Advance(2 * time.Minute) // replaced copies are deleted after a minute
+				c.wantNoSilentLoss(held)
+			})
+		})
+	}
+}
+
+// shardsOn returns the shards that a node owns or mirrors.
+func (c *trio) shardsOn(n *testcluster.Node) (held []segue.ShardID) {
+	rows, err := n.Admin().Owners(c.t.Context(), admin.OwnerFilter{})
+	c.check(err)
+
+	for _, row := range rows {
+		if name := n.Name().String(); row.Owner == name || row.Mirror == name {
+			held = append(held, row.Shard)
+		}
+	}
+
+	return held
+}
+
+// wantNoSilentLoss requires a loss record for each outdated account, and that the retained copies bring back the
+// accounts of the held shards.
+func (c *trio) wantNoSilentLoss(held []segue.ShardID) {
+	c.t.Helper()
+
+	losses := c.losses()
+	copies, err := c.keeper.Admin().Copies(c.t.Context())
+	c.check(err)
+
+	for _, retained := range copies.Copies {
+		path := filepath.Join(c.t.TempDir(), "copy")
+		_, err := c.keeper.Admin().FetchCopy(c.t.Context(), retained.ID, path)
+		c.check(err)
+
+		file, err := os.ReadFile(path)
+		c.check(err)
+
+		_, err = c.keeper.Admin().Restore(c.t.Context(), bytes.NewReader(file), int64(len(file)),
+			admin.RestoreOptions{Select: &admin.RestoreSelection{Only: admin.RestoreLost}}, nil)
+		c.check(err)
+	}
+
+	for i := range accounts {
+		addr := segue.Address{Kind: "account", Key: fmt.Sprint(i)}
+		shard := segue.ShardOf(addr, trioShards)
+		recorded := slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Shard == shard })
+
+		got, err := node.Call[int64](c.t.Context(), c.keeper.Node, addr.String(), audit{})
+		if want := c.balances[addr.String()]; (err != nil || got != want) && (!recorded || slices.Contains(held, shard)) {
+			c.t.Errorf("%s = %d, %v; want %d (loss recorded: %t; the intact node held shard %d: %t)",
+				addr, got, err, want, recorded, shard, slices.Contains(held, shard))
+		}
+	}
+}
