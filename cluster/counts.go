@@ -33,6 +33,10 @@ type savedCounts struct {
 	// holds its own counts at that time.
 	Stopped segue.Incarnation        `msgpack:"x"`
 	Final   map[segue.ShardID]uint64 `msgpack:"f"`
+
+	// UsedSince is when the cluster was first known to hold a process, in Unix nanoseconds by this node's own system
+	// clock, or 0. It lets a cluster that was stopped as a whole precede one that formed meanwhile.
+	UsedSince int64 `msgpack:"u,omitempty"`
 }
 
 func (s *savedCounts) read(dir string) error {
@@ -87,6 +91,8 @@ func (c *Cluster) loadCounts() {
 		return
 	}
 
+	c.yielder.resume(id, saved.UsedSince)
+
 	last := &receivedGrant{index: saved.Index}
 
 	for shard, n := range saved.Shards {
@@ -128,7 +134,7 @@ func (s *savedCounts) unreported(t *ownership.Table) map[segue.ShardID]uint64 {
 func (c *Cluster) currentCounts() savedCounts {
 	last := c.lastGrant.Load()
 
-	s := savedCounts{Index: last.index, Shards: map[segue.ShardID]uint64{}}
+	s := savedCounts{Index: last.index, Shards: map[segue.ShardID]uint64{}, UsedSince: c.yielder.usedSince()}
 	s.Cluster, s.Generation = c.identityOfCluster()
 
 	for _, n := range last.Shards {
@@ -179,7 +185,7 @@ func (c *Cluster) writeCounts(ctx context.Context) {
 		now := c.currentCounts()
 		if !running {
 			now.Stopped, now.Final = c.Inc(), c.cfg.Counts()
-		} else if maps.Equal(now.Shards, saved.Shards) {
+		} else if maps.Equal(now.Shards, saved.Shards) && time.Duration(now.UsedSince-saved.UsedSince).Abs() < countsEvery {
 			continue
 		}
 

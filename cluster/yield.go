@@ -41,6 +41,25 @@ type yieldVerdict struct {
 
 func (y *yielder) now() time.Duration { return time.Duration(y.c.cfg.Clock()) }
 
+// usedSince returns when the cluster was first known to be in use, by this node's system clock, or 0.
+func (y *yielder) usedSince() int64 {
+	y.observe()
+
+	claim, _ := y.tracker.Claim(y.now())
+	if claim.UsedFor == 0 {
+		return 0
+	}
+
+	return y.c.cfg.Time.Read().Wall - int64(claim.UsedFor)
+}
+
+// resume continues from an earlier run's [yielder.usedSince]. Only the system clock can measure the downtime.
+func (y *yielder) resume(id ownership.ClusterID, usedSince int64) {
+	if usedSince != 0 {
+		y.tracker.Resume(y.now(), precedence.ID(id[:]), time.Duration(y.c.cfg.Time.Read().Wall-usedSince))
+	}
+}
+
 // observe passes the table's state to the tracker. Until the node has joined, its table may be outdated.
 func (y *yielder) observe() {
 	y.mu.Lock()

@@ -315,6 +315,36 @@ func TestOlderEmptyClusterYields(t *testing.T) {
 	})
 }
 
+// The first cluster is stopped for longer than it had been in use.
+func TestClusterFormedDuringAFullStopYields(t *testing.T) {
+	t.Parallel()
+
+	onLAN(t, func(t *testing.T, l *lan) {
+		t.Helper()
+
+		first := node.Config{DataDir: t.TempDir(), Checkpoint: true}
+		l.start(first, 1)
+		l.awaitOneCluster()
+		wantAdd(t, l.byID[1], counterOf(0), 7, 7)
+		time.Sleep(2 * time.Second) // a lease renewal reports the new process
+		l.stop(1)
+
+		l.start(node.Config{Join: []string{}}, 3)
+		l.WaitReady(l.byID[3])
+		wantAdd(t, l.byID[3], counterOf(0), 1, 1)
+		time.Sleep(time.Minute)
+
+		l.Partition(l.byID[3]) // a single node exits if its seeds lead to another cluster at its start
+		first.Join = l.seeds(1, 3)
+		l.start(first, 1)
+		l.WaitReady(l.byID[1])
+		l.Heal()
+
+		l.await(3, admin.Unavailable, "formed empty")
+		wantAdd(t, l.byID[1], counterOf(0), 1, 8)
+	})
+}
+
 // All nodes restart without their state, under the names of another release.
 func TestLossesAfterFullRestart(t *testing.T) {
 	t.Parallel()

@@ -101,6 +101,16 @@ func (t *Tracker) Founding(now time.Duration, id ID) {
 	}
 }
 
+// Resume records how long this node's cluster has been in use, as an earlier run of the node knew it. It is called
+// before Observe.
+func (t *Tracker) Resume(now time.Duration, id ID, usedFor time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.advance(now)
+	t.own = Claim{Cluster: id, UsedFor: max(usedFor, 1)}
+}
+
 // Observe records the present contents of this node's cluster.
 func (t *Tracker) Observe(now time.Duration, id ID, c Contents) {
 	t.mu.Lock()
