@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -41,6 +42,8 @@ type joiner struct {
 	probedTry int   // how often gossip had tried the seeds when probed was set
 	probed    error // the mismatch of cookie or cluster name that the last probe of the seeds found, if any
 	seedProbe seedProbe
+
+	witnesses atomic.Pointer[[]segue.NodeID] // nil until [joiner.readWitnesses] has run
 
 	whyMu sync.Mutex // guards the field below
 	why   error      // why this node has not joined yet

@@ -3,11 +3,18 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/clock"
 )
+
+// maxClockWitnesses limits the peers whose clocks a restarted sole voter reads.
+const maxClockWitnesses = 8
 
 // compareClocks reads the clock of the leader or, on the leader, of another server. A member loads stored timers as soon
 // as it has joined, so it must know by then whether its own clock may be wrong.
@@ -27,6 +34,12 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 		return err
 	}
 
+	if !slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.Voter && s.ID != j.id }) {
+		j.readWitnesses(ctx) // a sole voter must be able to start alone
+
+		return nil
+	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -35,14 +48,10 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 		read   atomic.Bool
 	)
 
-	required := false // a sole voter must be able to start alone
-
 	for _, s := range servers {
 		if s.ID == j.id {
 			continue
 		}
-
-		required = required || s.Voter
 
 		asking.Go(func() {
 			if _, err := j.c.statusOf(ctx, s.ID); err == nil {
@@ -54,9 +63,66 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 
 	asking.Wait()
 
-	if required && !read.Load() {
+	if !read.Load() {
 		return errors.New("failed to compare clocks: no other voter is responding")
 	}
 
 	return nil
+}
+
+// readWitnesses reads the clocks of the peers that are running when a sole voter restarts. They need not be members:
+// nodes that stop one after the other leave the cluster to the last, and wait for it when they start again.
+func (j *joiner) readWitnesses(ctx context.Context) {
+	if !j.c.remembered.Formed() || j.witnesses.Load() != nil {
+		return
+	}
+
+	for began := time.Now(); !j.gossip.JoinState().Looked && time.Since(began) < askTimeout; {
+		if !clock.Pause(ctx, urgentPause) {
+			return
+		}
+	}
+
+	peers := j.c.serverIDs()
+
+	for _, m := range j.gossip.Members() {
+		if m.Status.Live() && !slices.Contains(peers, m.Node) {
+			peers = append(peers, m.Node)
+		}
+	}
+
+	peers = slices.DeleteFunc(peers, func(id segue.NodeID) bool { return id == j.id })
+	read := make([]segue.NodeID, min(len(peers), maxClockWitnesses))
+
+	var asking sync.WaitGroup
+
+	for i := range read {
+		asking.Go(func() {
+			if _, err := j.c.statusOf(ctx, peers[i]); err == nil {
+				read[i] = peers[i]
+			}
+		})
+	}
+
+	asking.Wait()
+
+	read = slices.DeleteFunc(read, segue.NodeID.IsZero)
+	j.witnesses.Store(&read)
+}
+
+// clockWitnesses returns the peers of [joiner.readWitnesses] that still run. It returns false while a restarted node has
+// neither looked for them nor joined.
+func (j *joiner) clockWitnesses() (running []segue.NodeID, known bool) {
+	read := j.witnesses.Load()
+	if read == nil {
+		return nil, !j.c.remembered.Formed() || j.c.Joined()
+	}
+
+	for _, id := range *read {
+		if m, ok := j.gossip.Lookup(id); ok && m.Status.Live() {
+			running = append(running, id)
+		}
+	}
+
+	return running, true
 }

@@ -146,6 +146,18 @@ func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
 
 	delete(others, v.c.id)
 
+	// A restarted sole voter would be a majority by itself, although the nodes that wait to join have clocks too.
+	if len(others) < 2 {
+		witnesses, known := v.c.joiner.clockWitnesses()
+		if !known && len(others) == 0 {
+			return
+		}
+
+		for _, id := range witnesses {
+			others[id] = true
+		}
+	}
+
 	step := v.c.cfg.Time.Lead(slices.Collect(maps.Keys(others)))
 	if step.Abs() > clustertime.MaxSkew {
 		v.c.cfg.Logger.WarnContext(ctx, "stepped the cluster's time to match the clocks of most nodes", "step", step)

@@ -345,6 +345,35 @@ func TestClusterFormedDuringAFullStopYields(t *testing.T) {
 	})
 }
 
+// Nodes that stop one after the other leave the only vote to the last, which returns with a wrong clock.
+func TestSoleVoterReadsTheClocksOfWaitingNodes(t *testing.T) {
+	t.Parallel()
+
+	onLAN(t, func(t *testing.T, l *lan) {
+		t.Helper()
+
+		cfg := node.Config{Expect: 3, Join: l.seeds(1, 2, 3), DataDir: t.TempDir(), Durability: node.DurabilitySync}
+		l.start(cfg, 1, 2, 3)
+		l.awaitOneCluster()
+
+		for i := 1; i <= 3; i++ {
+			l.stop(i)
+		}
+
+		cfg.Expect = 0
+		l.start(cfg, 1, 2)
+		time.Sleep(5 * time.Second)
+
+		cfg.WallClock = func() time.Time { return time.Now().Add(15 * time.Minute) }
+		l.start(cfg, 3)
+		l.await(3, admin.Degraded, "15m0s ahead of the cluster's time")
+
+		if l.byID[3].Log.Has("stepped the cluster's time") {
+			t.Error("the cluster's time began at the wrong clock")
+		}
+	})
+}
+
 // All nodes restart without their state, under the names of another release.
 func TestLossesAfterFullRestart(t *testing.T) {
 	t.Parallel()
