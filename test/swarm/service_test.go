@@ -159,6 +159,11 @@ func accountKind[S any, P interface {
 
 			return struct{}{}, nil
 		}),
+		node.On("dawdle", func(_ *node.Turn, _ *S, m dawdle) (struct{}, error) {
+			time.Sleep(m.For)
+
+			return struct{}{}, nil
+		}),
 		node.On("panic", func(_ *node.Turn, s *S, _ panicNow) (struct{}, error) {
 			size, _ := P(s).head()
 			*size += halfChange
