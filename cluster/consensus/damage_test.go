@@ -212,6 +212,25 @@ func TestLogAndSnapshots(t *testing.T) {
 	}
 }
 
+// A snapshot that cannot be opened may be intact, so the error must not advise giving up the directory.
+func TestInaccessibleSnapshotIsNoDamage(t *testing.T) {
+	for _, file := range []string{"meta.json", "state.bin"} {
+		dir, _ := filled(t)
+		s := open(t, dir)
+		snapshot(t, s, 300)
+
+		list, err := consensus.Snapshots(s).List()
+		must(t, errors.Join(err, consensus.RaftView(s).DeleteRange(1, 300), s.Close()))
+
+		path := filepath.Join(dir, consensus.SnapshotsDir, list[0].ID, file)
+		must(t, errors.Join(os.Remove(path), os.Symlink(file, path))) // unlike a mode, a loop also stops root
+
+		if _, err := consensus.OpenStore(dir, nil); err == nil || errors.Is(err, consensus.ErrDamaged) {
+			t.Errorf("OpenStore with an inaccessible %s = %v, want an error that is not damage", file, err)
+		}
+	}
+}
+
 // A crash between the two writes of a bootstrap must not leave a node that can
 // neither be bootstrapped nor join.
 func TestTornBootstrap(t *testing.T) {

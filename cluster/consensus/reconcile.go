@@ -3,7 +3,10 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -22,12 +25,11 @@ func (s *Store) reconcile(logger *slog.Logger) error {
 	case err != nil:
 		return err
 	case newest == nil && found > 0:
-		return damaged(s.disk.path, "none of its %d snapshots is readable", found)
+		return s.lacksSnapshot("none of its %d snapshots is readable", found)
 	case newest == nil && first > 1:
-		return damaged(s.disk.path, "the log begins with entry %d, and the snapshot of earlier entries is missing", first)
+		return s.lacksSnapshot("the log begins with entry %d, and the snapshot of earlier entries is missing", first)
 	case newest != nil && first > newest.Index+1:
-		return damaged(s.disk.path, "the log begins with entry %d, but the last readable snapshot ends with entry %d",
-			first, newest.Index)
+		return s.lacksSnapshot("the log begins with entry %d, but the last readable snapshot ends with entry %d", first, newest.Index)
 	case newest == nil && first == 0:
 		return s.undoBootstrap()
 	}
@@ -37,6 +39,23 @@ func (s *Store) reconcile(logger *slog.Logger) error {
 	}
 
 	return s.dropReplaced(Position{Term: newest.Term, Index: newest.Index}, first, last)
+}
+
+// lacksSnapshot returns the error for a history that the usable snapshots do not cover. Raft's store skips a snapshot
+// after any error, so that is damage only if all files can be read.
+func (s *Store) lacksSnapshot(format string, args ...any) error {
+	err := filepath.WalkDir(s.snaps.dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			_, err = os.ReadFile(path)
+		}
+
+		return err
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read the snapshots: %w", err)
+	}
+
+	return damaged(s.disk.path, format, args...)
 }
 
 // dropReplaced deletes the entries that a snapshot from a leader replaces, if a crash left them

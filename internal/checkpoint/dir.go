@@ -84,13 +84,24 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 		}
 
 		if err := d.load(filepath.Join(path, e.Name())); err != nil {
-			return nil, fmt.Errorf("%w; start a release that can read the file, or remove it to discard its state", err)
+			return nil, withRemedy(err)
 		}
 	}
 
 	slices.SortFunc(d.files, func(a, b *file) int { return cmp.Compare(a.inc, b.inc) })
 
 	return d, nil
+}
+
+// withRemedy adds advice to an error from loading a checkpoint. Any error but a later format comes from the file
+// system, and says nothing about the content.
+func withRemedy(err error) error {
+	if errors.Is(err, segue.ErrUnsupported) {
+		return fmt.Errorf("%w; start a release that can read the file, or remove it to discard its state", err)
+	}
+
+	return fmt.Errorf("%w; keep the file, which may hold the only copy of its state: "+
+		"check the owner and mode of the data directory and its files, and its disk, and start again", err)
 }
 
 // recency orders the names of the checkpoints that are not used yet. It is 0 for any other name.

@@ -3,7 +3,9 @@ package checkpoint_test
 import (
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue"
@@ -125,6 +127,30 @@ func TestInheritOnlyFromOwnersThatNeverServed(t *testing.T) {
 
 		if got, _ := d.Offer(); got != c.want {
 			t.Errorf("after the owners %v, the shard is offered for incarnation %d, want %d", c.owners, got, c.want)
+		}
+	}
+}
+
+// After an I/O error the file may be intact. It is neither set aside, nor is its removal advised.
+func TestInaccessibleCheckpointIsKept(t *testing.T) {
+	t.Parallel()
+
+	for name, create := range map[string]func(path string) error{ // unlike a mode, these also stop root
+		"open fails": func(path string) error { return os.Symlink(path, path) },
+		"read fails": func(path string) error { return os.Mkdir(path, 0o700) },
+	} {
+		path := filepath.Join(t.TempDir(), "checkpoint")
+		if err := create(path); err != nil {
+			t.Fatal(err)
+		}
+
+		_, err := checkpoint.Open(filepath.Dir(path), segue.NodeID{1}, slog.New(slog.DiscardHandler))
+		if err == nil || strings.Contains(err.Error(), "remove") || !strings.Contains(err.Error(), "keep the file") {
+			t.Errorf("%s: Open() = %v, want the advice to keep the file", name, err)
+		}
+
+		if _, err := os.Lstat(path); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -3,12 +3,14 @@ package checkpoint
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/store"
 )
 
 // legacyFormat is the sequence of frames that earlier releases wrote.
@@ -111,7 +113,7 @@ func readLegacy(r io.Reader, node segue.NodeID) (by ownerFrame, shards []Shard, 
 func next(r io.Reader) (kind byte, payload []byte, err error) {
 	var head [8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return 0, nil, fmt.Errorf("the file is truncated (%w): %w", err, ErrDamaged)
+		return 0, nil, readError(err)
 	}
 
 	n := binary.BigEndian.Uint32(head[:])
@@ -121,7 +123,7 @@ func next(r io.Reader) (kind byte, payload []byte, err error) {
 
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {
-		return 0, nil, fmt.Errorf("the file is truncated (%w): %w", err, ErrDamaged)
+		return 0, nil, readError(err)
 	}
 
 	if checksum(b[0], b[1:]) != binary.BigEndian.Uint32(head[4:]) {
@@ -129,6 +131,15 @@ func next(r io.Reader) (kind byte, payload []byte, err error) {
 	}
 
 	return b[0], b[1:], nil
+}
+
+// readError classifies a failed read. Only an early end is damage; after an I/O error the file may be intact.
+func readError(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("the file is truncated (%w): %w", err, ErrDamaged)
+	}
+
+	return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 }
 
 // chunkMarker is the first pieceFrame of a process whose record or chunks exceed one frame. The fragments of each
