@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/outbox"
 	"github.com/segue-cluster/segue/node/internal/preflight"
 	"github.com/segue-cluster/segue/node/internal/rewrite"
+	"github.com/segue-cluster/segue/node/internal/statescan"
 	"github.com/segue-cluster/segue/node/internal/traffic"
 	"github.com/segue-cluster/segue/node/internal/unblock"
 )
@@ -135,9 +136,17 @@ func (n *Node) assembleBackground() {
 
 // assembleOperations builds the components that serve operators.
 func (n *Node) assembleOperations() {
+	n.checkpointCheck = &health.CheckpointCheck{
+		Dir:       n.cfg.checkpointDir(),
+		Lifecycle: n.lifecycle,
+		Free:      n.cluster.DiskFree,
+		Measure:   (&statescan.Total{Host: n.host}).Measure,
+		Log:       n.log,
+	}
 	n.monitor = &health.Monitor{Cluster: n.cluster, Lifecycle: n.lifecycle, Peers: n.peers, Sources: []health.Source{
 		{Name: "activations", Stalled: n.probation.Stalled},
 		{Name: "calls", Stalled: n.router.Refusals.Stalled},
+		n.checkpointCheck.Source(),
 		health.ClockSkew(n.time),
 		{Name: "disk", Stalled: n.storage.reserve.Warning},
 		{Name: "restore", Stalled: n.backups.Stalled},

@@ -119,10 +119,11 @@ type components struct {
 	drainer *shutdown.Drainer
 
 	// Built by [Node.assembleOperations].
-	monitor *health.Monitor
-	unblock *unblock.Service
-	hooks   *hooks.Service
-	api     *api.Backend
+	checkpointCheck *health.CheckpointCheck
+	monitor         *health.Monitor
+	unblock         *unblock.Service
+	hooks           *hooks.Service
+	api             *api.Backend
 
 	// Built by [Node.assembleRollouts].
 	passed   *traffic.Receiver

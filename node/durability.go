@@ -98,6 +98,16 @@ func (c Config) policy() *durable.Policy {
 	return p
 }
 
+// checkpointDir returns the directory to which a stop of all nodes writes a checkpoint. It is "" if the settings ask
+// for none, or if the store has every kind.
+func (c Config) checkpointDir() string {
+	if c.Checkpoint && c.policy().HasVolatile() {
+		return c.DataDir
+	}
+
+	return ""
+}
+
 // validDurability checks the durability settings. The checks that depend on c.Kinds are skipped while it is empty,
 // as it is during [LoadConfig].
 func (c Config) validDurability() error {

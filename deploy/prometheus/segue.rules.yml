@@ -61,6 +61,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is low on disk space for its data directory."
           action: "Free disk space before stopping the node; see docs/runbooks/cluster.md#a-disk-is-full"
+      - alert: SegueCheckpointAtRisk
+        expr: segue_checkpoint_at_risk == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} could not write its checkpoint, so a stop of all nodes may lose state."
+          action: "segue status gives the cause; see docs/runbooks/cluster.md#a-checkpoint-would-fail"
       - alert: SegueMembersRelayed
         expr: segue_members_relayed > 0
         for: 10m

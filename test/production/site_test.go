@@ -34,6 +34,7 @@ type setup struct {
 	shared   bool   // the nodes have a shared store
 	// kinds has the options of each kind. Default: one kind without options.
 	kinds map[string][]node.KindOption
+	extra []node.Kind // further kinds, which are not counters
 }
 
 // A site is a running setup.
@@ -120,6 +121,7 @@ func (s *site) deploy(release string, expect int) (nodes []*testcluster.Node) {
 			cfg.Kinds = append(cfg.Kinds, newKind(name, options...))
 		}
 
+		cfg.Kinds = append(cfg.Kinds, s.extra...)
 		nodes = append(nodes, s.launch(cfg))
 	}
 
@@ -131,7 +133,7 @@ func (s *site) launch(cfg node.Config) *testcluster.Node {
 		cfg.Store = s.database.Open()
 	}
 
-	if cfg.Durability == node.DurabilityAsync {
+	if s.shared && cfg.Durability == node.DurabilityAsync {
 		cfg.Store = slowStore{cfg.Store}
 	}
 

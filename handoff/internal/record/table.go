@@ -102,6 +102,18 @@ func (t *Table) Entries() []Entry { return t.entries }
 // Entries is [Table.Entries].
 func (t *ReplyCache) Entries() []Entry { return t.entries }
 
+// Size estimates the encoded size of the table with its ID log, in bytes.
+func (t *ReplyCache) Size() int {
+	const entryBytes, idBytes = 64, 24
+
+	size := len(t.entries)*entryBytes + int(t.lanes.bytes) + int(t.once.bytes)
+	if t.log != nil {
+		size += t.log.Len() * idBytes
+	}
+
+	return size
+}
+
 // Lookup returns the entry of a client as a slice of one element, or nil.
 func (t *ReplyCache) Lookup(c ClientID) []Entry {
 	if i := t.find(c); i >= 0 {

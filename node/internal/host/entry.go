@@ -39,6 +39,33 @@ func (p *Entry) Unopened() (bytes int, ok bool) {
 	return len(p.in.record.Bytes), true
 }
 
+// Size estimates the encoded size of the process, from up to the given number of values of its state. It reports
+// false while a worker is merging chunks or deltas.
+func (p *Entry) Size(samples int) (bytes int, ok bool) {
+	const timerBytes = 32 // without its ID and message
+
+	if in := p.in; in != nil {
+		if !in.idle() {
+			return 0, false
+		}
+
+		in.mu.Lock()
+		bytes = len(in.record.Bytes) + in.bytes
+		in.mu.Unlock()
+	}
+
+	bytes += p.Weigh(samples)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	for id, t := range p.timers {
+		bytes += timerBytes + len(id) + len(t.body.Name) + len(t.body.Bytes)
+	}
+
+	return bytes, true
+}
+
 // TimerNames returns the timers with only their IDs and the names of their messages.
 func (p *Entry) TimerNames() (list []handoff.Timer) {
 	p.mu.Lock()

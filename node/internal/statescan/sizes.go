@@ -33,10 +33,11 @@ func Sizes(ctx context.Context, h Host, found func(addr segue.Address, bytes int
 	})
 }
 
-// weighIdle measures the idle processes, and returns those that must be measured between two turns.
-func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (busy []*host.Entry) {
+// pacer returns a function to call between steps of a scan. It rests as needed, and reports whether to continue.
+func pacer(ctx context.Context) func() bool {
 	began := time.Now()
-	rest := func() bool {
+
+	return func() bool {
 		if worked := time.Since(began); worked >= weighSlice {
 			// Count at most twice weighSlice as work. Any more was spent waiting for a lock or a processor.
 			clock.Pause(ctx, min(worked, 2*weighSlice)*weighRest/time.Duration(runtime.GOMAXPROCS(0)))
@@ -46,6 +47,11 @@ func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (bus
 
 		return ctx.Err() == nil
 	}
+}
+
+// weighIdle measures the idle processes, and returns those that must be measured between two turns.
+func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (busy []*host.Entry) {
+	rest := pacer(ctx)
 
 	for _, shard := range rand.Perm(h.Shards()) { // random order, so that scans that are cut short cover different shards
 		h.Driver().EachMember(segue.ShardID(shard), func(addr segue.Address, bytes int, _ []handoff.Timer) { found(addr, bytes) })

@@ -1,0 +1,26 @@
+package protocol
+
+// envelopeBytes is roughly what a checkpoint adds to the address, state and replies of each process.
+const envelopeBytes = 64
+
+// Footprint estimates the bytes that a replica adds to a checkpoint, in any role: all but the states that the host
+// has. Versions is the sum of the versions in memory, so it changes whenever one of those states does.
+func Footprint(r *Replica) (bytes, versions uint64) {
+	for addr, e := range r.dir.All(formCompacted | formPacked) {
+		size := envelopeBytes + len(addr.Kind) + len(addr.Key)
+		if e.form == formPacked {
+			size += int(e.ref.block.members[e.ref.index].size)
+		}
+
+		bytes, versions = bytes+uint64(size), versions+e.ver
+	}
+
+	for addr, p := range r.procs {
+		if p.disk&passive == 0 {
+			size := envelopeBytes + len(addr.Kind) + len(addr.Key) + p.table.Size() + len(p.newest().Bytes)
+			bytes, versions = bytes+uint64(size), versions+p.ver
+		}
+	}
+
+	return bytes, versions
+}

@@ -1,0 +1,45 @@
+package health_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/node/internal/health"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
+)
+
+func TestCheckpointThatWouldNotFit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var free atomic.Uint64
+
+		c := &health.CheckpointCheck{
+			Dir:       t.TempDir(),
+			Lifecycle: &lifecycle.State{Started: make(chan struct{})},
+			Free:      func() (uint64, bool) { return free.Load() << 20, true },
+			Measure:   func(context.Context) uint64 { return 120 << 20 },
+			Log:       slog.New(slog.DiscardHandler),
+		}
+		close(c.Lifecycle.Started)
+
+		go c.Run(t.Context())
+
+		for _, step := range []struct {
+			free           uint64 // MiB
+			stopping, warn bool
+		}{{200, false, false}, {121, false, true}, {200, false, false}, {50, true, false}} {
+			free.Store(step.free)
+			c.Lifecycle.Draining.Store(step.stopping)
+			time.Sleep(15 * time.Second)
+
+			if got := c.Problem(); (got != "") != step.warn || strings.Contains(got, "would not fit") != step.warn {
+				t.Errorf("%+v: Problem() = %q", step, got)
+			}
+		}
+	})
+}
