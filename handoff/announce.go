@@ -38,6 +38,9 @@ func (d *Driver) announce(s *slot, e *Effect) {
 
 		defer s.lock().Unlock()
 
-		s.replica.Announced(turn, err == nil)
+		d.step(s, func(r *Replica, now Moment, out *Effects) {
+			r.Announced(turn, err == nil)
+			protocol.ResumeAnnounced(r, now, out)
+		})
 	})
 }

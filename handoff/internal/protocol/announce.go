@@ -6,16 +6,6 @@ import "github.com/segue-cluster/segue"
 // loss of processes created since would go unreported. An owner that has reported 0 therefore announces its next
 // process, and creates it only once Raft has the entry. See docs/internals/failures.md.
 
-// A distant caller's retry may always arrive after the next report has voided the announcement. After
-// missedAnnouncements in a row, the owner therefore counts the expected process in up to expectedReports reports.
-const (
-	missedAnnouncements = 3
-	expectedReports     = 10
-)
-
-// An expectation tracks the announcements that no request has used.
-type expectation struct{ missed, reports int }
-
 // Report returns the process count that this node reports to the leader, including processes that are being
 // created. After it has returned 0, the next process is announced.
 func (r *Replica) Report() int {
@@ -27,25 +17,21 @@ func (r *Replica) Report() int {
 		}
 	}
 
-	if n == 0 && r.inUse && r.expected.reports > 0 {
-		r.expected.reports--
-
-		return 1
+	if r.announcing != 0 { // a report of 0 could follow the entry, and cancel it
+		return max(n, 1)
 	}
 
 	if n == 0 {
-		r.inUse, r.announcing = false, 0
+		r.inUse = false
 	}
 
 	return n
 }
 
 // announced reports whether request c may create a process. If an announcement is needed first, it starts one and
-// refuses c, whose caller retries.
+// queues c for [ResumeAnnounced]. That queue has the limits of one mailbox.
 func (r *Replica) announced(c *call, out *Effects) bool {
 	if !r.cfg.Announces || r.inUse || !r.owner() {
-		r.expected = expectation{}
-
 		return true
 	}
 
@@ -55,22 +41,54 @@ func (r *Replica) announced(c *call, out *Effects) bool {
 		out.add(Effect{Kind: EffectAnnounce, Turn: r.announcing})
 	}
 
-	c.refuse(segue.ErrRetry.Code(), "the first process of the shard is being announced", out)
+	bytes := 0
+	for _, queued := range r.unannounced {
+		bytes += queued.size()
+	}
+
+	if limits := r.cfg.Limits(c.addr.Kind); len(r.unannounced) < limits.Mailbox && bytes < limits.MailboxBytes {
+		r.unannounced = append(r.unannounced, c)
+	} else {
+		c.refuse(segue.ErrRetry.Code(), "the first process of the shard is being announced", out)
+	}
 
 	return false
 }
 
-// Announced is the outcome of [EffectAnnounce].
+// Announced is the outcome of [EffectAnnounce]. The driver then resumes the requests that have waited for it.
 func (r *Replica) Announced(turn uint64, done bool) {
-	if r.announcing == turn { // otherwise Report has returned 0 meanwhile, which voids this announcement
+	if r.announcing == turn { // otherwise the shard has changed owners meanwhile
 		r.inUse, r.announcing = done, 0
+	}
+}
 
-		if done {
-			r.expected.missed++
+// ResumeAnnounced handles the requests that were queued for an announcement, in order, once it has ended.
+func ResumeAnnounced(r *Replica, at Moment, out *Effects) {
+	if r.announcing != 0 {
+		return
+	}
+
+	queued := r.unannounced
+	r.unannounced = nil
+
+	for _, c := range queued {
+		switch {
+		case c.refuseIfLate(at, out):
+		case r.quarantined[c.addr]:
+			r.redirect(c, out)
+		case !r.inUse:
+			c.refuse(segue.ErrRetry.Code(), "failed to announce the first process of the shard", out)
+		default:
+			r.route(c, at, out)
 		}
 	}
+}
 
-	if r.expected.missed == missedAnnouncements {
-		r.expected = expectation{reports: expectedReports}
+// redirectUnannounced refers the callers that wait for an announcement to the shard's new owner.
+func (r *Replica) redirectUnannounced(out *Effects) {
+	for _, c := range r.unannounced {
+		r.redirect(c, out)
 	}
+
+	r.unannounced = nil
 }

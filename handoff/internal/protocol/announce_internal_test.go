@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/segue-cluster/segue"
@@ -9,72 +10,116 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A process does not begin in a shard that was reported as empty, nor does one that
-// has ended begin again there, before that was announced; and an announcement is worth
-// nothing if a report of none has crossed it.
+// An emptyShard is an owner that has reported no process.
+type emptyShard struct {
+	*Replica
+
+	t        *testing.T
+	at       Moment
+	requests byte
+}
+
+func newEmptyShard(t *testing.T) *emptyShard {
+	t.Helper()
+
+	self, limits := view.Peer{Node: segue.NodeID{1}, Inc: 1}, record.Limits{Mailbox: 3}.WithDefaults()
+	s := &emptyShard{t: t, at: Moment{Lease: true}}
+	s.Replica = NewReplica(ReplicaConfig{Self: self, Limits: func(string) *record.Limits { return &limits }, Announces: true})
+	s.Applied(view.View{Index: 13, Owner: self, Epoch: 13}, s.at, new(Effects))
+
+	return s
+}
+
+func (s *emptyShard) expect(out Effects, want ...EffectKind) Effects {
+	s.t.Helper()
+
+	if !slices.EqualFunc(out, want, func(e Effect, k EffectKind) bool { return e.Kind == k }) {
+		s.t.Fatalf("effects %+v, want %v", out, want)
+	}
+
+	return out
+}
+
+// write sends a request with a deadline of 100 ns. Its ticket is its position among the requests, from 1.
+func (s *emptyShard) write(key string, want ...EffectKind) (out Effects) {
+	s.t.Helper()
+
+	s.requests++
+	req := &record.Request{Client: record.ClientID{record.ClientLane, s.requests}, N: 1, Base: 1, Deadline: 100}
+	s.Request(segue.Address{Kind: "k", Key: key}, req, Ticket(s.requests), s.at, &out)
+
+	return s.expect(out, want...)
+}
+
+func (s *emptyShard) conclude(announcement Effects, done bool, want ...EffectKind) (out Effects) {
+	s.t.Helper()
+
+	s.Announced(announcement[0].Turn, done)
+	ResumeAnnounced(s.Replica, s.at, &out)
+
+	return s.expect(out, want...)
+}
+
+func (s *emptyShard) reports(want int) {
+	s.t.Helper()
+
+	if got := s.Report(); got != want {
+		s.t.Fatalf("Report() = %d, want %d", got, want)
+	}
+}
+
+// A process does not begin in a shard that was reported as empty, nor does one that has ended begin again there,
+// before that was announced. Its request waits, and no report of 0 can cancel the announcement meanwhile.
 func TestFirstProcessIsAnnounced(t *testing.T) {
-	var (
-		self   = view.Peer{Node: segue.NodeID{1}, Inc: 1}
-		at     = Moment{Lease: true}
-		limits = record.Limits{}.WithDefaults()
-		out    Effects
-		n      uint64
-	)
+	s := newEmptyShard(t)
 
-	r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *record.Limits { return &limits }, Announces: true})
-	r.Applied(view.View{Index: 13, Owner: self, Epoch: 13}, at, &out)
+	failing := s.write("a", EffectAnnounce)
+	s.conclude(failing, false, EffectRefuse)
+	s.reports(0)
 
-	ask := func(what, key string, want ...EffectKind) Effect {
-		t.Helper()
+	announcement := s.write("a", EffectAnnounce)
+	s.write("b")
+	s.write("a")
+	s.write("c", EffectRefuse) // the queue is full
+	s.reports(1)
 
-		n++
-		out = out[:0]
-		r.Request(segue.Address{Kind: "k", Key: key}, &record.Request{Client: record.ClientID{record.ClientLane, byte(n)}, N: 1, Base: 1}, 7, at, &out)
+	running := s.conclude(announcement, true, EffectRun, EffectRun)
+	s.reports(2)
 
-		for i := range max(len(out), len(want)) {
-			if i >= len(out) || i >= len(want) || out[i].Kind != want[i] {
-				t.Fatalf("%s: effects %+v, want %v", what, out, want)
-			}
+	running = append(running, s.write("c", EffectRun)...)
+
+	for i := 0; i < len(running); i++ { // each turn ends its process
+		if e := running[i]; e.Kind == EffectRun {
+			s.Ran(e.Process, e.Turn, &Ran{}, s.at, &running)
 		}
-
-		return out[0]
 	}
 
-	first := ask("the first", "a", EffectAnnounce, EffectRefuse)
-	ask("it is being announced", "a", EffectRefuse)
+	s.reports(0)
+	s.conclude(s.write("a", EffectAnnounce), true, EffectRun)
+}
 
-	if got := r.Report(); got != 0 {
-		t.Fatalf("Report() = %d, want 0", got)
+func TestAnnouncementWithoutCallersCountsNoProcess(t *testing.T) {
+	s := newEmptyShard(t)
+
+	for range 5 {
+		announcement := s.write("late", EffectAnnounce)
+		s.at.Now += 101
+		s.write("withdrawn")
+		s.Withdraw(segue.Address{Kind: "k", Key: "withdrawn"}, func(Ticket, *record.Request) bool { return true })
+		s.conclude(announcement, true, EffectRefuse, EffectRefuse)
+		s.reports(0)
 	}
+}
 
-	r.Announced(first.Turn, true)
+func TestUnannouncedWritesFollowTheShard(t *testing.T) {
+	s := newEmptyShard(t)
+	announcement := s.write("a", EffectAnnounce)
 
-	second := ask("a report has crossed it", "a", EffectAnnounce, EffectRefuse)
-	r.Announced(second.Turn, false)
+	var out Effects
 
-	third := ask("it could not be announced", "a", EffectAnnounce, EffectRefuse)
-	r.Announced(third.Turn, true)
-
-	run := ask("it was announced", "a", EffectRun)
-	if got := r.Report(); got != 1 {
-		t.Fatalf("Report() = %d while the first turn runs, want 1", got)
-	}
-
-	ask("others follow", "b", EffectRun)
-	r.Ran(run.Process, run.Turn, &Ran{Exists: true}, at, &out)
-	r.Ran(out[0].Process, out[0].Turn, &Ran{Exists: true}, at, &out)
-
-	run = ask("it ends", "a", EffectRun)
-	r.Ran(run.Process, run.Turn, &Ran{}, at, &out)
-
-	run = ask("the other one ends", "b", EffectRun)
-	r.Ran(run.Process, run.Turn, &Ran{}, at, &out)
-
-	if got := r.Report(); got != 0 {
-		t.Fatalf("Report() = %d after the end of all, want 0", got)
-	}
-
-	ask("it is made anew", "a", EffectAnnounce, EffectRefuse)
+	s.Applied(view.View{Index: 20, Owner: view.Peer{Node: segue.NodeID{2}, Inc: 2}, Epoch: 20}, s.at, &out)
+	s.expect(out, EffectRedirect, EffectDrop)
+	s.conclude(announcement, true)
 }
 
 // The former owner of an empty shard does not forward a request that would create its first process. The target

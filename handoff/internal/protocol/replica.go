@@ -136,10 +136,10 @@ type Replica struct {
 
 	compared comparisons
 
-	confirmsLosses bool   // see [ConfirmLosses]
-	inUse          bool   // owner: the cluster knows that the shard has processes
-	announcing     uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
-	expected       expectation
+	confirmsLosses bool    // see [ConfirmLosses]
+	inUse          bool    // owner: the cluster knows that the shard has processes
+	announcing     uint64  // owner: the Turn of the pending [EffectAnnounce], 0 for none
+	unannounced    []*call // owner: the requests that wait for that announcement
 
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
 	remembersMessages bool  // reply tables still held IDs of messages between processes after the last [Replica.Sweep]
@@ -238,6 +238,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 
 	if former.Owner != v.Owner { // if processes came with the shard, the cluster already knows that it is in use
 		r.inUse, r.announcing = r.Count() > 0, 0
+		r.redirectUnannounced(out)
 	}
 
 	r.followLosses(&former, at, out)

@@ -55,6 +55,11 @@ func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket
 		c.expires = at.Now + req.Deadline
 	}
 
+	r.route(c, at, out)
+}
+
+// route accepts or redirects a request, by the replica's role.
+func (r *Replica) route(c *call, at Moment, out *Effects) {
 	switch {
 	case r.role == Idle, r.role.target(), r.pairedMirror():
 		r.redirect(c, out)
@@ -110,7 +115,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	case why != "":
 		c.refuse(code, why, out)
 		r.collect(p)
-	case !p.exists && c.req.N != 0 && !r.announced(c, out): // refused until Raft has marked the empty shard as in use
+	case !p.exists && c.req.N != 0 && !r.announced(c, out): // it waits until Raft has marked the empty shard as in use
 	case r.refusesWrite(p, c, at):
 		c.refuse(segue.ErrStorage.Code(), at.Fault, out)
 		r.collect(p)

@@ -9,16 +9,16 @@ import (
 // a retry joins it, and is otherwise refused when its turn comes. That refusal is retryable, so a wrong match costs
 // only time. Withdraw does nothing unless exactly one request matches.
 func (r *Replica) Withdraw(addr segue.Address, matches func(Ticket, *record.Request) bool) {
-	p := r.procs[addr]
-	if p == nil {
-		return
+	queue := r.unannounced
+	if p := r.procs[addr]; p != nil && len(p.queue) > 0 {
+		queue = p.queue
 	}
 
 	var found []*waiter
 
-	for _, c := range p.queue {
+	for _, c := range queue {
 		for i := range c.waiters {
-			if w := &c.waiters[i]; w.ticket != 0 && !w.left && c.ofService() && matches(w.ticket, &c.req) {
+			if w := &c.waiters[i]; c.addr == addr && w.ticket != 0 && !w.left && c.ofService() && matches(w.ticket, &c.req) {
 				found = append(found, w)
 
 				break
