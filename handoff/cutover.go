@@ -169,7 +169,7 @@ func (x *session) blockingTurns() []Busy {
 	return list
 }
 
-// reportBlocked passes the turns for which a stalled session waits to the host, and stops waiting for overdue resets.
+// reportBlocked passes the turns for which a stalled session waits to the host.
 func (x *session) reportBlocked() {
 	x.mu.Lock()
 	open := slices.Collect(maps.Keys(x.open))
@@ -184,16 +184,7 @@ func (x *session) reportBlocked() {
 
 	now := x.d.cfg.Moment().Now
 	for _, shard := range open {
-		overdue := false
-
-		x.d.Inspect(shard, func(r *Replica) {
-			list = append(list, protocol.Blocking(r, now)...)
-			overdue = protocol.ResetOverdue(r, now)
-		})
-
-		if overdue {
-			x.d.with(shard, protocol.SkipResets)
-		}
+		x.d.Inspect(shard, func(r *Replica) { list = append(list, protocol.Blocking(r, now)...) })
 	}
 
 	if len(list) > 0 {

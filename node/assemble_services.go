@@ -154,7 +154,9 @@ func (n *Node) assembleOperations() {
 		{Name: "turns", Stalled: n.stats.Stalled},
 		{Name: "versions", Stalled: n.rewriter.Stalled},
 	}}
-	n.unblock = &unblock.Service{Cluster: n.cluster, Host: n.host, Peers: n.peers, Rescuer: n.rescuer, Monitor: n.monitor, Log: n.log}
+	n.unblock = &unblock.Service{
+		Cluster: n.cluster, Host: n.host, Lifecycle: n.lifecycle, Peers: n.peers, Rescuer: n.rescuer, Monitor: n.monitor, Log: n.log,
+	}
 	n.hooks = &hooks.Service{
 		Name:      n.name,
 		Cluster:   n.cluster,

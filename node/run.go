@@ -217,7 +217,7 @@ func (n *Node) loops() []func(context.Context) {
 	return []func(context.Context){
 		n.host.RunTimers, n.retries.Run, n.probation.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
 		n.catalogs.Run, n.guardColdStart, n.guard.Run, n.guard.RunCheck, n.api.WatchTrouble, n.monitor.Run, n.runWebhook, n.rescuer.Run,
-		n.warnOfIgnoredShards, n.rewriter.Run, n.retainer.Run, n.checkpointCheck.Run,
+		n.warnOfIgnoredShards, n.rewriter.Run, n.retainer.Run, n.checkpointCheck.Run, n.unblock.Run,
 	}
 }
 

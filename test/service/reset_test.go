@@ -10,13 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
-// A reset first abandons the hung turn. From a distant node, its second step arrives after the shard could have moved.
-// The shard is empty by then, and each retry takes longer than the interval between its owner's reports.
+// The owner runs the reset before the shard moves, however distant the operator's node is.
 func TestLateResetOfAHungProcessRecordsNoLoss(t *testing.T) { resetFromAfar(t, false) }
 
 func TestInterruptedResetLetsTheShardMove(t *testing.T) { resetFromAfar(t, true) }
@@ -74,23 +74,39 @@ func resetFromAfar(t *testing.T, interrupted bool) {
 			resetting.Go(func() { _, _ = distant.Admin().ResetProcess(t.Context(), "c/hung") })
 			c.AwaitWithin(10*time.Second, "the turn is abandoned", func() bool { return old.Log.Has("abandoned a stuck handler") })
 			c.Kill(distant)
-			c.AwaitWithin(20*time.Second, "the new owner records the loss", func() bool {
-				losses, err := old.Admin().Losses(t.Context())
 
-				return err == nil && len(losses) == 1
-			})
-			c.Kill(c.Nodes()...) // a stop would report the loss
-			resetting.Wait()
-
-			return
+			defer resetting.Wait()
+		} else {
+			_, err = distant.Admin().ResetProcess(t.Context(), "c/hung")
+			fleettest.Must(t, err)
 		}
 
-		_, err = distant.Admin().ResetProcess(t.Context(), "c/hung")
-		fleettest.Must(t, err)
+		c.AwaitWithin(20*time.Second, "the process has moved", func() bool {
+			owned, err := old.Admin().Owners(t.Context(), admin.OwnerFilter{Node: old.Name().String()})
+
+			return err == nil && len(owned) == 0
+		})
 		c.Advance(5 * time.Second)
 
 		if losses, err := old.Admin().Losses(t.Context()); err != nil || len(losses) > 0 {
 			t.Errorf("losses = %+v, %v, want none", losses, err)
 		}
+	})
+}
+
+// Each attempt takes longer than the interval between the owner's reports, which say that the shard is empty.
+func TestFirstWriteOfADistantCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.New(t, testcluster.Config{})
+		hosting := release("1.0.0", action("create", func(*node.Turn, *counter) error { return nil }))
+		hosting.Voters = 1
+		c.WaitReady(c.Launch(hosting))
+
+		distant := c.Launch(node.Config{Voters: 1})
+		c.WaitReady(distant)
+		c.Network().Delay(func(_, _ netip.Addr) time.Duration { return 300 * time.Millisecond })
+
+		_, err := distant.Admin().ResetProcess(t.Context(), "c/first")
+		fleettest.Must(t, err)
 	})
 }

@@ -10,7 +10,7 @@ import (
 // paces its calls of Flip by the amount of data in flight.
 func (r *Replica) Flip(addr segue.Address, out *Effects) {
 	p := r.procs[addr]
-	if r.role != Flipping || p == nil || p.mode != Local || p.paired || p.work == workFreeze || !r.fits(p) || r.awaitsReset(p) {
+	if r.role != Flipping || p == nil || p.mode != Local || p.paired || p.work == workFreeze || !r.fits(p) {
 		return
 	}
 

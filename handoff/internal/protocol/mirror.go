@@ -37,7 +37,7 @@ func (r *Replica) settle(p *process, at Moment, out *Effects) {
 
 	r.release(p, at, out)
 
-	if p.wantCutover && !r.awaitsReset(p) {
+	if p.wantCutover {
 		r.freeze(p, out)
 	}
 

@@ -210,8 +210,13 @@ func (p *process) idle() bool {
 	return p.turn == 0 && len(p.queue) == 0 && len(p.sent) == 0 && len(p.held()) == 0
 }
 
-// full returns why the mailbox of p has no room for c, or "" if it has.
-func (p *process) full(c *call, l *record.Limits) (code segue.Code, why string) {
+// full returns why the mailbox of p has no room for c, or "" if it has. There is always room for one reset,
+// because a stuck turn, which only a reset can end, fills the mailbox.
+func (p *process) full(c *call, l *record.Limits, now int64) (code segue.Code, why string) {
+	if c.req.Body.Resets() && !p.awaitsReset(now) {
+		return "", ""
+	}
+
 	if c.size() > l.MailboxBytes {
 		return segue.ErrTooLarge.Code(), fmt.Sprintf("%s: the request has %d bytes, but the mailbox holds at most %d",
 			p.addr, c.size(), l.MailboxBytes)

@@ -106,7 +106,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 
 	forward := (p.mode == Delegated && r.role != Aborting) || p.mode == None || p.mode == Mirror
 
-	code, why := p.full(c, limits)
+	code, why := p.full(c, limits, at.Now)
 	if why == "" && forward && at.Full {
 		code, why = segue.ErrMailboxFull.Code(), "too many requests are queued for the shard's new owner"
 	}
@@ -249,8 +249,8 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	}
 
 	// A new client session beyond the table's limit is refused once the mailbox is half full, to leave room for
-	// known clients.
-	if verdict == record.AdmitRun && 2*len(p.queue) > l.Mailbox && p.table.Overflows(c.req.Client, l) {
+	// known clients. A reset is not: it may be the only way to empty the mailbox.
+	if verdict == record.AdmitRun && !c.req.Body.Resets() && 2*len(p.queue) > l.Mailbox && p.table.Overflows(c.req.Client, l) {
 		verdict = record.AdmitBusy
 	}
 

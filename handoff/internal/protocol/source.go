@@ -45,9 +45,6 @@ type source struct {
 
 	rescued []segue.Address // processes whose stuck turn was abandoned in this session; see [Replica.pausedAfterHang]
 
-	resetting []segue.Address // abandoned processes that may run one more turn, normally their reset, before their cutover
-	resetBy   int64           // when they stop waiting for it
-
 	copied    uint64               // bytes of the chunks that were sent
 	lastBlock uint32               // numbers the blocks
 	blocks    map[uint32]sentBlock // sent blocks whose cutover the target has not acknowledged yet

@@ -10,9 +10,6 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// resetWait is how long the cutover of an abandoned process waits for the operator's reset.
-const resetWait = 5 * time.Second
-
 // A StuckTurn is a long-running turn that keeps a process from leaving its owner.
 type StuckTurn struct {
 	Process segue.Address
@@ -32,7 +29,7 @@ type StuckTurn struct {
 	// Blocks is true if the shard has a target and waits for this turn.
 	Blocks bool
 
-	// Discard may be set before [Replica.Abandon] if an operator is resetting the process. No loss is recorded then.
+	// Discard is true if an operator's reset of the process waits for this turn.
 	Discard bool
 }
 
@@ -69,13 +66,13 @@ func (r *Replica) stuckTurn(p *process, now int64) StuckTurn {
 	return StuckTurn{
 		Process: p.addr, Turn: p.turn, Ver: p.ver, For: time.Duration(now - c.began),
 		Writes: p.exists && c.numbered(), Mirror: r.view.Mirror, Blocks: r.view.Assigned != view.Peer{},
-		Unwanted: expired && !c.numbered(), Expired: expired, Timer: c.timer != "",
+		Unwanted: expired && !c.numbered(), Expired: expired, Timer: c.timer != "", Discard: p.awaitsReset(now),
 	}
 }
 
 // Abandon stops waiting for a turn, whose outcome is then ignored, as after a crash. If the turn writes, the
 // process continues from sealed, which must hold the state before the turn. If sealed has no bytes, the process is
-// lost, which Abandon reports.
+// lost, which Abandon reports. The loss is not recorded if a queued reset recreates the process at once.
 func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Effects) (lost bool) {
 	p := r.procs[t.Process]
 	if p == nil || p.turn != t.Turn || p.work != workTurn || p.mode != Local {
@@ -86,10 +83,6 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	p.turn = 0
 	p.work = workNone
 	p.running = nil
-
-	if p.wantCutover && r.role == Flipping && !r.swaps() {
-		r.source.rescued = append(slices.Clip(r.source.rescued), p.addr)
-	}
 
 	c.refuse(segue.ErrOutcomeUnknown.Code(), "the handler did not return before its process had to move", out)
 
@@ -107,42 +100,41 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 		r.setExists(p, false)
 		p.lost, lost = true, true
 
-		if !t.Discard {
+		if !r.startReset(p, at, out) {
 			Lose(r, p.addr, out)
 		}
 	}
 
-	r.unlist(p, out)
+	if p.wantCutover && r.role == Flipping && !r.swaps() {
+		r.source.rescued = append(slices.Clip(r.source.rescued), p.addr)
+	}
 
-	// If the process moved before its reset, the new owner would record a loss.
-	if lost && t.Discard && p.wantCutover && r.role == Flipping && !r.swaps() && !r.session.Pair {
-		r.source.resetting = append(slices.Clip(r.source.resetting), p.addr)
-		r.source.resetBy = at.Now + int64(resetWait)
-		r.start(p, at, out)
-	} else {
+	if p.turn == 0 {
+		r.unlist(p, out)
 		r.resume(p, at, out)
 	}
 
 	return lost
 }
 
-func (r *Replica) awaitsReset(p *process) bool { return slices.Contains(r.source.resetting, p.addr) }
-
-// ResetOverdue reports whether a cutover has waited too long for a reset, whose caller may have left.
-func ResetOverdue(r *Replica, now int64) bool {
-	return len(r.source.resetting) > 0 && now >= r.source.resetBy
+// awaitsReset reports whether the mailbox of p has a reset whose caller still waits.
+func (p *process) awaitsReset(now int64) bool {
+	return slices.ContainsFunc(p.queue, func(c *call) bool { return c.req.Body.Resets() && !c.expired(now) })
 }
 
-// SkipResets starts the cutovers that wait for a reset. The new owner records those processes as lost.
-func SkipResets(r *Replica, at Moment, out *Effects) {
-	waiting := r.source.resetting
-	r.source.resetting = nil
-
-	for _, addr := range waiting {
-		if p := r.procs[addr]; p != nil {
-			r.resume(p, at, out)
-		}
+// startReset recreates a lost process if its reset is queued, and reports whether it did. That turn precedes a
+// pending cutover, after which the new owner would record the loss.
+func (r *Replica) startReset(p *process, at Moment, out *Effects) bool {
+	if !p.awaitsReset(at.Now) {
+		return false
 	}
+
+	cutover := p.wantCutover
+	p.wantCutover = false
+	r.start(p, at, out)
+	p.wantCutover = cutover
+
+	return !p.lost
 }
 
 // pausedAfterHang reports whether p must run no turns until it has been sent, because this session has abandoned

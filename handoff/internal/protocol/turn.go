@@ -92,7 +92,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 func (r *Replica) mayStart(p *process, at Moment) bool {
 	switch p.mode {
 	case Local:
-		swapping := r.role == Flipping && (p.wantCutover || r.pausedAfterHang(p)) && !r.awaitsReset(p)
+		swapping := r.role == Flipping && (p.wantCutover || r.pausedAfterHang(p))
 
 		unrecorded := len(r.losses.unrecorded) > 0 && r.losses.holdBack(p)
 
@@ -234,10 +234,6 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 
 	if p.wantCutover && p.turn == 0 {
 		p.wantCutover = false
-
-		if i := slices.Index(r.source.resetting, p.addr); i >= 0 {
-			r.source.resetting = slices.Delete(slices.Clone(r.source.resetting), i, i+1)
-		}
 
 		// Refuse expired requests now. A forwarded request carries only its original timeout, so the target would
 		// run them.

@@ -51,7 +51,7 @@ const (
 	MethodRank                          // observe its processes and rank them
 	MethodStalls                        // record the sender's stalled work
 	MethodRuns                          // count the runs of its handlers by shard
-	MethodAbandon                       // stop waiting for the hung turn of a process
+	MethodAbandon                       // stop waiting for the hung turn of a process; only Segue 0.5.0 and earlier serve it
 	MethodUnmeasured                    // count the processes that MethodMeasure has yet to visit
 	MethodReadNext                      // run a query after the next change (a long poll)
 	MethodCensus                        // count its stored processes by schema version

@@ -14,9 +14,11 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/phrase"
 	"github.com/segue-cluster/segue/node/internal/health"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/recall"
 )
@@ -28,6 +30,7 @@ const (
 	hungAfter  = 10 * time.Second // a shorter turn is neither named nor abandoned
 	maxQuoted  = 300              // longest address in a suggested command; a truncated one could name another process
 	askTimeout = 5 * time.Second
+	checkEvery = time.Second // interval between searches for resets that wait for a hung turn
 )
 
 // Request is the body of [peer.MethodAbandon]. It is part of the wire format.
@@ -37,12 +40,13 @@ type Request struct {
 
 // A Service handles the hung turns of one node.
 type Service struct {
-	Cluster *cluster.Cluster
-	Host    *host.Host
-	Peers   *peer.Client
-	Rescuer *recall.Rescuer
-	Monitor *health.Monitor
-	Log     *slog.Logger
+	Cluster   *cluster.Cluster
+	Host      *host.Host
+	Lifecycle *lifecycle.State
+	Peers     *peer.Client
+	Rescuer   *recall.Rescuer
+	Monitor   *health.Monitor
+	Log       *slog.Logger
 }
 
 func (s *Service) hung() []handoff.StuckTurn { return s.Host.Driver().Stuck(hungAfter) }
@@ -91,9 +95,9 @@ func (s *Service) hasNoCopy(t handoff.StuckTurn) bool {
 	return t.Writes && t.Mirror.Node.IsZero() && (w == nil || w.Policy.Of(t.Process.Kind) == handoff.Volatile)
 }
 
-// Abandon ends the wait for a hung turn of a process whose state is about to be discarded. If the
-// owner cannot do that, the request that discards the state waits for the turn like any other.
-func (s *Service) Abandon(ctx context.Context, process segue.Address) {
+// PrepareReset has an owner of Segue 0.5.0 or earlier abandon a hung turn of a process, for which its reset would
+// wait there. Later versions answer "unsupported", because the reset itself ends the turn: see [Service.Run].
+func (s *Service) PrepareReset(ctx context.Context, process segue.Address) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
@@ -110,20 +114,25 @@ func (s *Service) Abandon(ctx context.Context, process segue.Address) {
 	}
 }
 
-// Serve implements [peer.MethodAbandon].
-func (s *Service) Serve(ctx context.Context, q *Request) (*struct{}, error) {
-	turns := slices.DeleteFunc(s.hung(), func(t handoff.StuckTurn) bool { return t.Process.String() != q.Process })
-	// Recover the state if a copy exists, in case the operator's request to discard it never arrives.
-	records := s.Rescuer.Records(turns, nil)
-
-	for i := range turns {
-		turns[i].Discard = true
-
-		lost := s.Rescuer.Abandon(&turns[i], records[turns[i].Turn])
-		if lost {
-			s.Log.WarnContext(ctx, "abandoned a stuck handler and its state for a reset", "process", q.Process)
-		}
+// Run abandons each hung turn for which a reset waits, until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	if s.Lifecycle.Wait(ctx) != nil {
+		return
 	}
 
-	return &struct{}{}, nil
+	for clock.Pause(ctx, checkEvery) {
+		if s.Lifecycle.Moment().Lease { // otherwise the reset could not start, and a loss would be recorded
+			s.abandon(slices.DeleteFunc(s.hung(), func(t handoff.StuckTurn) bool { return !t.Discard }))
+		}
+	}
+}
+
+func (s *Service) abandon(turns []handoff.StuckTurn) {
+	records := s.Rescuer.Records(turns, nil) // recover the state if a copy exists, in case the reset fails
+
+	for i := range turns {
+		if t := &turns[i]; s.Rescuer.Abandon(t, records[t.Turn]) {
+			s.Log.Warn("abandoned a stuck handler and its state for a reset", "process", t.Process.String())
+		}
+	}
 }
