@@ -13,6 +13,7 @@ const (
 	NodeCrash    Scenario = "node_crash"    // one node is killed, and restarts with its data directory
 	MachineLoss  Scenario = "machine_loss"  // the nodes and disks of one machine never return
 	PowerFailure Scenario = "power_failure" // all nodes are killed, and restart with their data directories
+	ClusterCrash Scenario = "cluster_crash" // one bug crashes all nodes at once, and they restart with their data directories
 	BadRelease   Scenario = "bad_release"   // a release with the same settings is deployed, and all its nodes crash once they own state
 )
 
@@ -32,7 +33,7 @@ type Prediction struct {
 	Kind     string   `json:"kind"`
 	Scenario Scenario `json:"scenario"`
 	Loses    Exposure `json:"loses"`
-	Why      string   `json:"why,omitempty"`  // empty if nothing is lost
+	Why      string   `json:"why,omitempty"`  // the cause of the loss, or a caveat if nothing is lost
 	Next     string   `json:"next,omitempty"` // the setting or action that changes the result
 }
 

@@ -21,6 +21,7 @@ func TestForecastComesTrue(t *testing.T) {
 		"defaults":    {machines: "abc"},
 		"mirrors":     {machines: "abc", flags: "--mirrors 1"},
 		"production":  {machines: "abc", flags: "--production"},
+		"guide":       {machines: "abc", flags: guideFlags},
 		"one machine": {machines: "aaa", flags: "--production --durability sync"},
 		"no version":  {machines: "abc", flags: "--production", release: "0.0.0-devel"},
 		"one node":    {machines: "a", flags: "--production"},
@@ -32,6 +33,7 @@ func TestForecastComesTrue(t *testing.T) {
 		for scenario, cause := range map[admin.Scenario]func(*site){
 			admin.NodeCrash:    func(s *site) { s.crash(s.Node(0)) },
 			admin.PowerFailure: func(s *site) { s.crash(s.Nodes()...) },
+			admin.ClusterCrash: func(s *site) { s.crash(s.Nodes()...) },
 			admin.MachineLoss:  (*site).loseMachine,
 			admin.BadRelease:   (*site).deployCrashingRelease,
 		} {
@@ -41,8 +43,8 @@ func TestForecastComesTrue(t *testing.T) {
 					s := open(t, u)
 
 					f, err := s.Node(len(u.machines) - 1).Admin().Forecast(t.Context())
-					if err != nil || len(f.Errors) > 0 || len(f.Predictions) != 4*len(s.kinds) {
-						t.Fatalf("Forecast() = %+v, %v; want four predictions for each kind", f, err)
+					if err != nil || len(f.Errors) > 0 || len(f.Predictions) != 5*len(s.kinds) {
+						t.Fatalf("Forecast() = %+v, %v; want five predictions for each kind", f, err)
 					}
 
 					cause(s)

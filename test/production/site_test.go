@@ -22,7 +22,11 @@ import (
 	"github.com/segue-cluster/segue/store/memstore"
 )
 
-const keys = 40 // enough to use every shard
+const (
+	keys = 40 // enough to use every shard
+
+	guideFlags = "--production --durability async" // as in docs/guides/production.md
+)
 
 type counter struct{ N int }
 

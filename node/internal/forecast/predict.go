@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,6 +32,7 @@ func Predict(c *Cluster) []admin.Prediction {
 			{admin.NodeCrash, (*placed).nodeCrash},
 			{admin.MachineLoss, (*placed).machineLoss},
 			{admin.PowerFailure, (*placed).powerFailure},
+			{admin.ClusterCrash, (*placed).clusterCrash},
 			{admin.BadRelease, (*placed).badRelease},
 		} {
 			r := c.worst(kind, s.rule)
@@ -145,8 +147,28 @@ func (p *placed) powerFailure() result {
 	return p.orSharedStore(r)
 }
 
-// badRelease ignores the kind's mirrors, which move to the new release and crash with it.
+// clusterCrash loses what a power failure does. Its remedy is the cheapest level that keeps the processes.
+func (p *placed) clusterCrash() result {
+	r := p.powerFailure()
+	if r.loses == admin.LosesProcesses {
+		r.next = p.enableDurability("async", "node.DurabilityAsync")
+	}
+
+	return r
+}
+
+// badRelease adds to the result of a crashing release that neither a mirror nor a store protects against wrong values.
 func (p *placed) badRelease() result {
+	r := p.crashingRelease()
+	if r.loses == admin.LosesNothing || r.loses == admin.LosesRecentWrites {
+		r.why, r.next = cmp.Or(r.why, "if it only crashes")+"; wrong values that it writes stay", cmp.Or(r.next, "segue backup")
+	}
+
+	return r
+}
+
+// crashingRelease ignores the kind's mirrors, which move to the new release and crash with it.
+func (p *placed) crashingRelease() result {
 	const setVersion = "set Release, or build in a Git clone"
 
 	switch settings := p.Owner.Protection; {
@@ -160,7 +182,7 @@ func (p *placed) badRelease() result {
 		return either(unknown("builds without a version get a rollout only if --config-revision changes", setVersion), p.powerFailure())
 	}
 
-	return safe()
+	return result{loses: admin.LosesNothing, why: "if it crashes on trial"}
 }
 
 // mirror returns the node that would take over, or nil and the reason.
@@ -185,17 +207,23 @@ func (p *placed) mirror() (*Node, result) {
 	}
 }
 
-// stored returns the result of reading the kind back from an intact store.
-func (p *placed) stored() result {
-	next := "--durability sync"
+// enableDurability returns the remedy that gives the kind a level, which is named as a flag's value and in Go.
+func (p *placed) enableDurability(value, constant string) string {
+	next := "--durability " + value
 	if p.kind.DurabilitySet {
-		next = "node.Durable(node.DurabilitySync)"
+		next = "node.Durable(" + constant + ")"
 	}
 
-	settings := p.Owner.Protection
-	if !settings.DataDir && !settings.SharedStore {
+	if settings := p.Owner.Protection; !settings.DataDir && !settings.SharedStore {
 		next += ", with --data-dir"
 	}
+
+	return next
+}
+
+// stored returns the result of reading the kind back from an intact store.
+func (p *placed) stored() result {
+	next, settings := p.enableDurability("sync", "node.DurabilitySync"), p.Owner.Protection
 
 	switch {
 	case p.kind.Durability == handoff.Volatile:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
@@ -51,28 +52,29 @@ func TestPredict(t *testing.T) {
 		want   string // the initial of the exposure in each scenario
 		remedy string // part of the remedies
 	}{
-		"safe":             {both, unchanged, "nnnn", ";;;"},
-		"unprotected":      {forecast.Kind{}, unchanged, "pppn", "--mirrors 1;--mirrors 1;--durability sync;"},
-		"set in code":      {forecast.Kind{MirrorsSet: true, DurabilitySet: true}, unchanged, "pppn", "node.Mirrors(1);node.Durable("},
-		"sole node":        {forecast.Kind{}, func(c *cluster) { c.Nodes = c.Nodes[:1] }, "pppn", "--durability sync;start a node"},
-		"manual":           {mirrored, func(c *cluster) { c.Nodes[0].Protection.AutoRollout = false }, "nnpp", "--auto-rollout"},
-		"no bake":          {mirrored, func(c *cluster) { c.Nodes[0].Protection.Bakes = false }, "nnpp", "--rollout-bake"},
-		"empty":            {mirrored, func(c *cluster) { c.Shards[0].Mirror, c.Nodes[0].Protection.NeedMirror = nil, nil }, "nnpn", ""},
-		"mirror behind":    {mirrored, func(c *cluster) { c.Shards[0].Mirror = nil }, "pppn", "segue owners"},
-		"mirror down":      {mirrored, func(c *cluster) { c.Nodes[1].Down = true }, "pppn", "segue owners"},
-		"quarantine":       {mirrored, quarantine("cart"), "pppn", "--quarantined"},
-		"other quarantine": {mirrored, quarantine("order"), "nnpn", ""},
-		"older owner":      {both, func(c *cluster) { c.Nodes[0].Protection = nil }, "uuuu", "0.5.0"},
-		"older voters":     {both, func(c *cluster) { c.Nodes[1].Protection, c.Nodes[2].Protection = nil, nil }, "nnun", "0.5.0"},
-		"no owner":         {both, func(c *cluster) { c.Shards[0].Owner = nil }, "uuuu", "segue status"},
-		"not formed":       {both, func(c *cluster) { c.Shards = nil }, "uuuu", "segue status"},
-		"no location":      {both, func(c *cluster) { c.Nodes[1].Location.Machine = "" }, "nunn", "--machine"},
-		"voters together":  {both, func(c *cluster) { c.Nodes[2].Location.Machine = "b" }, "nunn", "--voters 3"},
-		"store rewound":    {both, func(c *cluster) { c.Nodes[0].Protection.StoreBehind = true }, "nnun", "segue status"},
+		"safe":             {both, unchanged, "nnnnn", ";;;;segue backup"},
+		"async":            {forecast.Kind{Mirrored: true, Durability: handoff.Async}, unchanged, "nnrrn", ";;--durability sync;--durability sync;"},
+		"unprotected":      {forecast.Kind{}, unchanged, "ppppn", "--mirrors 1;--mirrors 1;--durability sync;--durability async;"},
+		"set in code":      {forecast.Kind{MirrorsSet: true, DurabilitySet: true}, unchanged, "ppppn", "node.Mirrors(1);node.Durable("},
+		"sole node":        {forecast.Kind{}, func(c *cluster) { c.Nodes = c.Nodes[:1] }, "ppppn", "--durability sync;start a node"},
+		"manual":           {mirrored, func(c *cluster) { c.Nodes[0].Protection.AutoRollout = false }, "nnppp", "--auto-rollout"},
+		"no bake":          {mirrored, func(c *cluster) { c.Nodes[0].Protection.Bakes = false }, "nnppp", "--rollout-bake"},
+		"empty":            {mirrored, func(c *cluster) { c.Shards[0].Mirror, c.Nodes[0].Protection.NeedMirror = nil, nil }, "nnppn", ""},
+		"mirror behind":    {mirrored, func(c *cluster) { c.Shards[0].Mirror = nil }, "ppppn", "segue owners"},
+		"mirror down":      {mirrored, func(c *cluster) { c.Nodes[1].Down = true }, "ppppn", "segue owners"},
+		"quarantine":       {mirrored, quarantine("cart"), "ppppn", "--quarantined"},
+		"other quarantine": {mirrored, quarantine("order"), "nnppn", ""},
+		"older owner":      {both, func(c *cluster) { c.Nodes[0].Protection = nil }, "uuuuu", "0.5.0"},
+		"older voters":     {both, func(c *cluster) { c.Nodes[1].Protection, c.Nodes[2].Protection = nil, nil }, "nnuun", "0.5.0"},
+		"no owner":         {both, func(c *cluster) { c.Shards[0].Owner = nil }, "uuuuu", "segue status"},
+		"not formed":       {both, func(c *cluster) { c.Shards = nil }, "uuuuu", "segue status"},
+		"no location":      {both, func(c *cluster) { c.Nodes[1].Location.Machine = "" }, "nunnn", "--machine"},
+		"voters together":  {both, func(c *cluster) { c.Nodes[2].Location.Machine = "b" }, "nunnn", "--voters 3"},
+		"store rewound":    {both, func(c *cluster) { c.Nodes[0].Protection.StoreBehind = true }, "nnuun", "segue status"},
 		"diskless voter": {both, func(c *cluster) {
 			c.Nodes[0].Voter, c.Nodes[1].Voter = false, false
 			c.Nodes[2].Protection.DataDir = false
-		}, "uuun", "--data-dir"},
+		}, "uuuun", "--data-dir"},
 	} {
 		c := threeMachines(tt.kind)
 		tt.change(c)
@@ -85,6 +87,24 @@ func TestPredict(t *testing.T) {
 
 		if strings.Join(initials, "") != tt.want || !strings.Contains(strings.Join(remedies, ";"), tt.remedy) {
 			t.Errorf("%s: got %v with %q, want %s with %q", name, initials, remedies, tt.want, tt.remedy)
+		}
+	}
+}
+
+// No setting keeps a release from overwriting values.
+func TestBadReleaseAdmitsWrongValues(t *testing.T) {
+	t.Parallel()
+
+	for _, level := range []handoff.Durability{handoff.Volatile, handoff.Async, handoff.Sync} {
+		for _, automatic := range []bool{true, false} {
+			c := threeMachines(forecast.Kind{Mirrored: true, Durability: level})
+			c.Nodes[0].Protection.AutoRollout = automatic
+
+			for _, p := range forecast.Predict(c) {
+				if p.Scenario == admin.BadRelease && p.Loses != admin.LosesProcesses && !strings.Contains(p.Why, "wrong values") {
+					t.Errorf("level %d, automatic %t: %+v does not mention wrong values", level, automatic, p)
+				}
+			}
 		}
 	}
 }

@@ -211,6 +211,7 @@ KIND  FAILURE        WOULD LOSE  BECAUSE                                        
 note  node crash     processes   the state is only in memory                    --durability sync, with --data-dir
 note  machine loss   processes   no second node can hold a mirror               start a node on another machine
 note  power failure  processes   the state is only in memory                    --durability sync, with --data-dir
+note  cluster crash  processes   the state is only in memory                    --durability async, with --data-dir
 note  bad release    processes   without a rollout, the old nodes keep no copy  --auto-rollout
 `
 	if got := a.run(ctx, []string{"doctor"}); got != exitFindings || out.String() != want || errs.Len() > 0 {

@@ -17,8 +17,8 @@ func newDoctor(a *app) *cobra.Command {
 		Short: "Diagnose problems and risks, and suggest fixes",
 		Long: "List problems and risks, most severe first, each with a fix. Segue versions, clocks and disks are\n" +
 			"checked on the nodes whose ops address is reachable. Exits with 8 if there are findings.\n\n" +
-			"A table then predicts what each kind would lose in a node crash, the loss of a machine, a power failure\n" +
-			"or a crashing release. It does not affect the exit code. For JSON or YAML of it, add --forecast.",
+			"A table then predicts what each kind would lose in a node crash, the loss of a machine, a power failure,\n" +
+			"a crash of all nodes or a bad release. It does not affect the exit code. For JSON or YAML of it, add --forecast.",
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
