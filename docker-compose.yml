@@ -5,8 +5,8 @@
 #   gateways   8081-8083 and, of release 1.0.1, 8091-8093
 #   admin API  7981-7983 and 7991-7993, with the token in dist/secrets
 #
-# For a new installation, "make compose" sets SEGUE_PRODUCTION in .env, and the
-# gateways require the token in dist/secrets/gateway-token.
+# For a new installation, "make compose" sets SEGUE_PRODUCTION and SEGUE_DURABILITY
+# in .env, and the gateways require the token in dist/secrets/gateway-token.
 #
 # SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER the user that owns
 # them, SEGUE_PUBLISH the address to publish on. Release 1.0.1 rolls itself out
@@ -20,6 +20,7 @@ x-node: &node
   scale: 3
   environment: &settings
     SEGUE_PRODUCTION: "${SEGUE_PRODUCTION:-}"
+    SEGUE_DURABILITY: "${SEGUE_DURABILITY:-}"
     SEGUE_GATEWAY_TOKEN_FILE: "${SEGUE_GATEWAY_TOKEN_FILE:-}"
     SEGUE_BIND: 0.0.0.0:7946
     SEGUE_OPS: 0.0.0.0:7951

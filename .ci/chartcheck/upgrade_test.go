@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"reflect"
@@ -114,7 +115,7 @@ func TestUpgradeKeepsProduction(t *testing.T) {
 
 		for _, before := range []installation{installed, installed.upgrade("production=true,gateway.token=true")} {
 			for _, after := range []installation{before.upgrade("").upgrade(""), before.apply(must(loader.Load(chartDir)), "")} {
-				for _, name := range []string{"SEGUE_PRODUCTION", "SEGUE_CHECKPOINT"} {
+				for _, name := range []string{"SEGUE_PRODUCTION", "SEGUE_CHECKPOINT", "SEGUE_DURABILITY"} {
 					if old, got := env(pods(before.objects)["shop"], name), env(pods(after.objects)["shop"], name); got != old {
 						t.Errorf("from %s: %s changes from %q to %q", from, name, old, got)
 					}
@@ -124,15 +125,32 @@ func TestUpgradeKeepsProduction(t *testing.T) {
 	}
 }
 
+// Pods that lost the setting would stay unready beside the durable ones.
+func TestProductionDoesNotChangeDurability(t *testing.T) {
+	for installed, want := range map[bool]string{true: "async", false: ""} {
+		in := install(must(loader.Load(chartDir)), fmt.Sprint("production=", installed))
+		in = in.upgrade(fmt.Sprint("production=", !installed)).upgrade("")
+
+		if got := env(pods(in.objects)["shop"], "SEGUE_DURABILITY"); got != want {
+			t.Errorf("installed with production=%t: SEGUE_DURABILITY is %q after that changed, want %q", installed, got, want)
+		}
+	}
+}
+
 // "helm template" has no cluster, and renders an upgrade as an install.
 func TestTemplateNeedsExplicitProduction(t *testing.T) {
-	for set, want := range map[string]string{"": "", "postgres.enabled=true": "", "production=true,expect=0": "true"} {
+	for set, want := range map[string]string{"": "", "postgres.enabled=true": "", "production=true": "true", "production=true,expect=0": "true"} {
 		c := must(loader.Load(chartDir))
 		release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: true}
 		files := must(engine.Render(c, must(util.ToRenderValues(c, must(strvals.Parse(set)), release, nil))))
 
-		if got := env(pods(must(decodeAll(files)))["shop"], "SEGUE_PRODUCTION"); got != want {
+		pod := pods(must(decodeAll(files)))["shop"]
+		if got := env(pod, "SEGUE_PRODUCTION"); got != want {
 			t.Errorf("with %q, SEGUE_PRODUCTION is %q, want %q", set, got, want)
+		}
+
+		if env(pod, "SEGUE_DURABILITY") == "async" {
+			t.Errorf("with %q, an existing installation would get a store", set)
 		}
 	}
 }

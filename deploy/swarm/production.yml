@@ -6,7 +6,9 @@ services:
   node:
     environment:
       SEGUE_PRODUCTION: "true"
-      SEGUE_CHECKPOINT: "false" # a task's data does not outlive it
+      # Swarm replaces a crashed task by a new one, without its data, so neither a checkpoint nor the embedded
+      # store would be read again. To survive a crash of all tasks, use PostgreSQL.
+      SEGUE_CHECKPOINT: "false"
       SEGUE_GATEWAY_TOKEN_FILE: /run/secrets/gateway-token
     secrets:
       - {source: donation-gateway-token, target: gateway-token, uid: "65532", mode: 0400}

@@ -22,7 +22,7 @@ install -D -t /usr/local/lib/donation /src/dist/image/donation-*
 install /src/dist/image/segue /usr/local/bin
 segue cookie gen /etc/donation/cookie && chown donation /etc/donation/cookie
 cp /src/deploy/systemd/donation@.service /etc/systemd/system
-install -D -m 644 -t /etc/systemd/system/donation@.service.d /src/deploy/systemd/production.conf
+install -D -m 644 -t /etc/systemd/system/donation@.service.d /src/deploy/systemd/production.conf /src/deploy/systemd/durability.conf
 install -o donation -m 600 /dev/null /etc/donation/gateway-token
 echo ` + gatewayToken + ` >/etc/donation/gateway-token`
 

@@ -103,6 +103,32 @@ func TestProductionOverlays(t *testing.T) {
 	}
 }
 
+// The guides give a new installation a store. An existing one that copies the files which it already has gets none.
+func TestNewInstallationsAreDurable(t *testing.T) {
+	const dropIn = "deploy/systemd/durability.conf"
+
+	environ := slices.Sorted(maps.Keys(matches(`(?m)^Environment=(.*)$`, read(t, "deploy/systemd/donation@.service")+read(t, dropIn))))
+	if cfg := settings(t, dropIn, environ); cfg.Durability != node.DurabilityAsync {
+		t.Errorf("%s gives the durability %q", dropIn, cfg.Durability)
+	}
+
+	for page, want := range map[string]string{
+		"README.md":                     " --production --durability async ",
+		"docs/guides/production.md":     " --production --durability async ",
+		"docs/guides/deploy-systemd.md": " " + dropIn + "\n",
+	} {
+		if !strings.Contains(read(t, page), want) {
+			t.Errorf("the commands of %s lack %q", page, want)
+		}
+	}
+
+	for _, name := range []string{"deploy/systemd/donation@.service", "deploy/systemd/production.conf", "docker-compose.yml"} {
+		if regexp.MustCompile(`(?m)^[^#\n]*SEGUE_DURABILITY.*sync`).MatchString(read(t, name)) {
+			t.Errorf("%s adds a store to existing installations", name)
+		}
+	}
+}
+
 // The dashboard shows metrics that exist, each panel says what it is about, and none covers
 // another one.
 func TestDashboard(t *testing.T) {

@@ -11,6 +11,8 @@ args: []
 # Runs the service with --production, which mirrors its state and so doubles its memory. "auto" turns it
 # on when "helm install" forms a cluster whose gateway is off or has a token, and an upgrade keeps what
 # is installed. Tools that use "helm template" cannot see that, so there it stays off until you set true.
+# Such an install also gets the durability "async", so that the state survives a crash of all containers.
+# An upgrade neither adds nor removes it; settings.durability does.
 production: auto
 
 replicas: 3
@@ -35,7 +37,7 @@ postgres:
   variable: DATABASE_URL
   secretKey: database-url
 
-# A persistent volume for each pod, for settings.durability or settings.checkpoint. It needs releases.
+# A persistent volume for each pod, so that its store or checkpoint outlives it. It needs releases.
 persistence:
   enabled: false
   storage: 10Gi

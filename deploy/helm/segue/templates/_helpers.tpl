@@ -40,6 +40,18 @@ the values that an earlier chart lacks, with the behavior that it had. Every tem
 {{- end -}}
 {{- end -}}
 
+{{/*
+The durability of a service whose settings name none: "async" if it was installed with --production, otherwise empty.
+The formation ConfigMap remembers it, because pods that lost the setting would stay unready beside durable ones.
+*/}}
+{{- define "segue.durability" -}}
+{{- if not .Release.IsInstall -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/durability" "" -}}
+{{- else if and (include "segue.production" .) (ne (toString .Values.expect) "0") (not .Values.postgres.enabled) -}}
+{{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}async{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The service's workloads as a JSON array. Each has name, labels, tag, settings and env. */}}
 {{- define "segue.workloads" -}}
 {{- $name := include "segue.name" . -}}
@@ -154,8 +166,15 @@ selector), image, memory, cpu, workload (its name), settings and env.
 {{- end -}}
 {{- $_ := set $settings $flag $value -}}
 {{- end -}}
-{{- if and (has (get $settings "durability") (list "sync" "async")) (not $values.postgres.enabled) (not $values.persistence.enabled) -}}
+{{- if not (or $values.postgres.enabled $values.persistence.enabled) -}}
+{{- if eq (toString $settings.durability) "sync" -}}
 {{- fail "settings.durability would store state in an emptyDir, which is deleted with its pod; enable postgres or persistence" -}}
+{{- else if and (eq (toString $settings.durability) "async") (not $settings.production) -}}
+{{- fail "settings.durability would store state in an emptyDir, which is deleted with its pod; set production=true for mirrors, or enable postgres or persistence" -}}
+{{- end -}}
+{{- end -}}
+{{- if and $service (not (hasKey $settings "durability")) (not (contains "SEGUE_DURABILITY" (toJson .env))) -}}
+{{- with include "segue.durability" .root }}{{ $_ := set $settings "durability" . }}{{ end -}}
 {{- end -}}
 {{- if and $gateway $settings.production (not (regexMatch "(?i)gateway.token" (toJson (list $settings .env $values.args)))) -}}
 {{- fail "production refuses a gateway without a token; set gateway.token=true, gateway.enabled=false or production=false" -}}

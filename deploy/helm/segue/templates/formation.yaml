@@ -14,10 +14,17 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}-formation
   labels: {app.kubernetes.io/name: {{ quote $name }}}
+  {{- $remembered := dict }}
   {{- if include "segue.production" . }}
-  annotations: {segue/production: "true"}
+  {{- $_ := set $remembered "segue/production" "true" }}
   {{- else }}
   # The service runs without --production, so its state has no mirrors by default; set production=true.
+  {{- end }}
+  {{- with include "segue.durability" . }}
+  {{- $_ := set $remembered "segue/durability" . }}
+  {{- end }}
+  {{- with $remembered }}
+  annotations: {{ toJson . }}
   {{- end }}
 data:
   {{ quote $founder }}: {{ eq $expect "0" | ternary "" $expect | quote }}
