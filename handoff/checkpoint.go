@@ -22,6 +22,9 @@ func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
 // KeptCoverage returns the coverage of what [Replica.Keep] lists.
 func KeptCoverage(r *Replica) coverage.Coverage { return protocol.KeptCoverage(r) }
 
+// Opened is like [Replica.Admitted], but allows the unaccepted losses that the Raft log has.
+func Opened(r *Replica) bool { return protocol.Opened(r) }
+
 // Cut calls f for those replicas of a shard and its quarantined processes that belong in a checkpoint, under their
 // shared lock. The driver acknowledges nothing to a peer afterwards.
 func (d *Driver) Cut(shard segue.ShardID, f func(id segue.ShardID, r *Replica)) {

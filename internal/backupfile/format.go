@@ -75,7 +75,7 @@ type Retained struct {
 // A RetainedShard is a home shard with processes in a retained copy.
 type RetainedShard struct {
 	Shard   segue.ShardID `json:"shard"`
-	Since   uint64        `json:"since"`             // losses accepted up to this Raft index do not concern the copy
+	Since   uint64        `json:"since"`             // losses recorded up to this Raft index do not concern the copy
 	Durable bool          `json:"durable,omitempty"` // it was complete in a store
 }
 

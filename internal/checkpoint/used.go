@@ -28,17 +28,25 @@ type UsedShard struct {
 	Process string
 	// Current is set if the shard still had no later owner when the running incarnation joined.
 	Current bool
+	// Index is that of its coverage.
+	Index uint64
 }
 
 func isUsed(path string) bool { return strings.HasPrefix(filepath.Base(path), fileName+"."+usedSuffix) }
 
 // settle ends the wait for the next owner of a shard.
 func (f *file) settle(id segue.ShardID) {
-	if list := f.pending[id].Processes; len(list) > 0 {
-		f.settled = append(f.settled, UsedShard{Process: list[0].Address, Current: f.current[id]})
+	f.settled = appendUsed(f.settled, f.pending[id], f.current[id])
+	delete(f.pending, id)
+}
+
+// appendUsed adds a shard to a list, unless it has no process.
+func appendUsed(list []UsedShard, s Shard, current bool) []UsedShard {
+	if len(s.Processes) == 0 {
+		return list
 	}
 
-	delete(f.pending, id)
+	return append(list, UsedShard{Process: s.Processes[0].Address, Current: current, Index: s.Stated().Index})
 }
 
 // retire marks a file without pending shards as used. The lock is held.

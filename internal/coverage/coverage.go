@@ -34,6 +34,9 @@ type Coverage struct {
 	Unrostered bool     `msgpack:"r,omitempty"` // the roster has not arrived
 	Rejected   []string `msgpack:"j,omitempty"` // given back to the source, which may have changed them since
 
+	// Index is a Raft index at which the copy was current, or 0. It lacks whatever the log shows as lost by then.
+	Index uint64 `msgpack:"i,omitempty"`
+
 	// Process is set if the copy is that of one quarantined process.
 	Process string `msgpack:"p,omitempty"`
 

@@ -16,7 +16,7 @@ type Copy struct {
 	Empty bool
 	// Durable is set if its writes were promised to survive a crash.
 	Durable bool
-	// Since is a Raft index at which the copy was current. Losses that were accepted by then do not concern it.
+	// Since is a Raft index at which the copy was current. Losses that were recorded by then do not concern it.
 	Since uint64
 	// Listed is the Raft index from which operators could see the copy, or 0 if they cannot.
 	Listed uint64
@@ -24,7 +24,7 @@ type Copy struct {
 
 // Successor describes the copy that has taken its place.
 type Successor struct {
-	// Admitted is set if it is at least as new, and its holder has found it complete.
+	// Admitted is set if it is at least as new and its holder has found it complete, except for the recorded losses.
 	Admitted bool
 	// Durable is set if it survives a crash.
 	Durable bool
@@ -32,6 +32,8 @@ type Successor struct {
 	Lossy bool
 	// Accepted is the Raft index at which an operator last accepted losses of its shard, or 0.
 	Accepted uint64
+	// Lost is a Raft index by which all losses of its shard were recorded, or 0 if that is unknown.
+	Lost uint64
 }
 
 // A Proof permits a deletion. The zero value permits none.
@@ -46,15 +48,20 @@ func Judge(e Evidence) Proof {
 	switch old, next := e.Copy, e.Successor; {
 	case old.Empty, e.Consented:
 		return Proof{valid: true}
-	case !next.Admitted, next.Lossy:
+	case !next.Admitted:
 		return Proof{}
-	case next.Accepted > old.Since:
+	case !next.Lacks(old):
+		return Proof{valid: next.Durable || !old.Durable}
+	case next.Lossy:
+		return Proof{}
+	default:
 		// An operator who accepted the loss without seeing the copy may have believed that none was left.
 		return Proof{valid: old.Listed != 0 && next.Accepted > old.Listed}
-	default:
-		return Proof{valid: next.Durable || !old.Durable}
 	}
 }
 
-// Lacks reports whether the successor has lost state that a copy may have.
-func (s Successor) Lacks(c Copy) bool { return s.Lossy || s.Accepted > c.Since }
+// Lacks reports whether the successor has lost state that a copy may have. A copy that was current after the last
+// loss lacks the same state.
+func (s Successor) Lacks(c Copy) bool {
+	return (s.Lossy || s.Accepted > c.Since) && (s.Lost == 0 || s.Lost > c.Since)
+}

@@ -31,6 +31,11 @@ func TestJudge(t *testing.T) {
 		"accepted, never listed":     {old: old{Since: 5}, next: next{Admitted: true, Accepted: 6}},
 		"accepted before the list":   {old: old{Since: 5, Listed: 6}, next: next{Admitted: true, Accepted: 6}},
 		"accepted after the list":    {old: old{Since: 5, Listed: 6}, next: next{Admitted: true, Accepted: 7}, want: true},
+		"unaccepted loss before it":  {old: old{Since: 5}, next: next{Admitted: true, Lossy: true, Lost: 5}, want: true},
+		"unaccepted loss after it":   {old: old{Since: 5}, next: next{Admitted: true, Lossy: true, Lost: 6}},
+		"old loss, accepted later":   {old: old{Since: 5}, next: next{Admitted: true, Accepted: 9, Lost: 4}, want: true},
+		"old loss, not admitted":     {old: old{Since: 5}, next: next{Lossy: true, Lost: 4}},
+		"old loss, less safe":        {old: old{Since: 5, Durable: true}, next: next{Admitted: true, Lossy: true, Lost: 4}},
 		"accepted, and another loss": {old: old{Since: 5, Listed: 6}, next: next{Admitted: true, Accepted: 7, Lossy: true}},
 	} {
 		if got := disposal.Judge(disposal.Evidence{Copy: c.old, Successor: c.next, Consented: c.consented}).Valid(); got != c.want {

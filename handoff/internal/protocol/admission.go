@@ -20,14 +20,17 @@ type gate struct {
 
 // Admitted reports whether this node owns the shard, has opened it, and knows of no loss in it that is unrecorded or
 // unaccepted.
-func (r *Replica) Admitted() bool {
+func (r *Replica) Admitted() bool { return Opened(r) && !r.view.Lossy && !r.view.Unaccepted }
+
+// Opened is like [Replica.Admitted], but allows the unaccepted losses that the log has.
+func Opened(r *Replica) bool {
 	for _, p := range r.index.vacant {
-		if p.lost || p.broken != "" || p.work == workLoad {
+		if (p.lost && !r.view.Unaccepted) || p.broken != "" || p.work == workLoad {
 			return false
 		}
 	}
 
-	return r.owner() && r.role != Idle && !r.gate.shut && r.accounted() && !r.lossy() && !r.view.Unaccepted && len(r.losses.unrecorded) == 0
+	return r.owner() && r.role != Idle && !r.gate.shut && r.accounted() && !r.losses.unlisted && len(r.losses.unrecorded) == 0
 }
 
 // stated returns what the copy in memory holds and lacks.
@@ -110,7 +113,7 @@ func (r *Replica) admitSuccessor(former *view.View, at Moment, out *Effects) {
 	// The leader gives away a shard without a copy only if it is empty, or with a loss record.
 	switch {
 	case held:
-	case r.view.Known > 0, former.Session.To == r.cfg.Self && !r.view.Recovered && !r.view.Lossy:
+	case r.view.Known > 0, former.Session.To == r.cfg.Self && !r.view.Recovered && !r.cameWithLoss():
 		stated.Unlisted = coverage.NotReceived
 	case r.view.Unaccepted && !r.view.Lossy && !r.cfg.Apart: // the marks of the lost processes died with the owner
 		stated.Unlisted = coverage.Unmarked

@@ -71,7 +71,7 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 // exclude the passive ones.
 func KeptCoverage(r *Replica) coverage.Coverage {
 	c := r.stated()
-	c.Mirror = r.role == Mirroring
+	c.Mirror, c.Index = r.role == Mirroring, r.view.Index
 
 	if r.role != Owner {
 		c.Session = max(r.view.LastSession, r.session.ID)

@@ -7,9 +7,9 @@ import (
 
 // precedent is what a replica remembers of the view before the present one, to judge a change of owner.
 type precedent struct {
-	mirror         view.Peer
-	lost, accepted uint64
-	unaccepted     bool
+	mirror      view.Peer
+	lost, index uint64
+	unaccepted  bool
 }
 
 // evidence describes the replica's copy, and what the log shows of the one that takes its place.
@@ -25,7 +25,7 @@ func (r *Replica) evidence() disposal.Evidence {
 	}
 
 	return disposal.Evidence{
-		Copy:      disposal.Copy{Empty: r.Count() == 0 && r.disk.loading == 0, Since: r.before.accepted},
+		Copy:      disposal.Copy{Empty: r.Count() == 0 && r.disk.loading == 0, Since: r.before.index},
 		Successor: disposal.Successor{Admitted: whole, Lossy: newLoss, Accepted: v.Accepted},
 	}
 }

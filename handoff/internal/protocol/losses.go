@@ -57,6 +57,10 @@ func InheritLosses(r, apart *Replica, out *Effects) {
 // lossy reports whether an absent process may have been lost.
 func (r *Replica) lossy() bool { return r.view.Lossy || r.losses.unlisted }
 
+// cameWithLoss reports whether the log has a loss of unknown processes that stands for the last change of owner. An
+// earlier loss does not: without a record of its own, a further one would let the former owner delete its copy.
+func (r *Replica) cameWithLoss() bool { return r.view.Lossy && !r.lostEarlier }
+
 // lose reports those of the names that are not being reported already.
 func (r *Replica) lose(holder view.Peer, names []string, out *Effects) {
 	pending := r.losses.nameSet()
@@ -122,7 +126,13 @@ func Recorded(r *Replica, at Moment, out *Effects) {
 // followLosses handles the losses that a log entry has recorded or accepted.
 func (r *Replica) followLosses(former *view.View, at Moment, out *Effects) {
 	if (r.view.Lossy && !former.Lossy) || r.view.Lost > former.Lost {
-		r.losses.unlisted = false
+		r.losses.unlisted, r.lostEarlier = false, false
+	} else if r.view.Owner != former.Owner {
+		r.lostEarlier = r.view.Lossy
+	}
+
+	if r.view.Unaccepted != former.Unaccepted || r.view.Lost != former.Lost {
+		r.disk.covered = summary{} // the stored coverage must show that the copy is later than the loss
 	}
 
 	// The first view of a quarantined process repeats the last acceptance of its home shard.

@@ -137,6 +137,7 @@ type Replica struct {
 	compared comparisons
 
 	confirmsLosses bool    // see [ConfirmLosses]
+	lostEarlier    bool    // see [Replica.cameWithLoss]
 	inUse          bool    // owner: the cluster knows that the shard has processes
 	announcing     uint64  // owner: the Turn of the pending [EffectAnnounce], 0 for none
 	unannounced    []*call // owner: the requests that wait for that announcement
@@ -231,7 +232,7 @@ func (r *Replica) serves(at Moment) bool {
 func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	former := r.view
 	r.view = v
-	r.before = precedent{mirror: former.Mirror, lost: former.Lost, accepted: former.Accepted, unaccepted: former.Unaccepted}
+	r.before = precedent{mirror: former.Mirror, lost: former.Lost, index: former.Index, unaccepted: former.Unaccepted}
 	r.track(&former)
 	r.trackMirror()
 	probeApplied(r, &former)

@@ -41,6 +41,7 @@ func (r *Replica) cover() {
 		c.Lacks = r.stated().Lacks
 	}
 
+	c.Index = r.view.Index
 	r.disk.covered = now
 	r.write(Write{Op: WriteCoverage, Process: r.disk.apart, Coverage: c})
 }
@@ -88,7 +89,7 @@ func (r *Replica) judgeLoaded(l *Loaded, damaged []string) coverage.Verdict {
 	switch {
 	case l.Rewound:
 		stated.Unlisted = coverage.Rewound
-	case l.Marker == MarkerIncomplete && !r.view.Lossy:
+	case l.Marker == MarkerIncomplete && !r.cameWithLoss():
 		stated.Unlisted = cmp.Or(stated.Unlisted, coverage.NotStored)
 	case l.Unsynced:
 		stated.Lost = append(stated.Lost, fmt.Sprintf("(possibly: async writes of the last %v)", r.cfg.Storage.Bound))

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/retain"
@@ -86,17 +87,28 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 
 // describe returns what the embedded store knows about the copy that a job deletes.
 func (w *Writer) describe(ctx context.Context, j *job) (disposal.Copy, error) {
-	reader := boundedReader{w.Store}
-
-	page, err := reader.Scan(ctx, j.Home, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
+	page, err := boundedReader{w.Store}.Scan(ctx, j.Home, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
 	if err == nil && len(page.Records) == 0 {
 		return disposal.Copy{Empty: true}, nil
 	}
 
-	auditor, _ := reader.Get(ctx, j.Home, []byte(auditorKey)) // without it, every accepted loss concerns the copy
 	marker, _, err := w.marker(ctx, j.Home)
 
-	return disposal.Copy{Durable: marker == handoff.MarkerComplete, Since: uint64(w.decodeAuditor(auditor)), Listed: j.blocked}, err
+	return disposal.Copy{Durable: marker == handoff.MarkerComplete, Since: w.currentAt(ctx, j.Home), Listed: j.blocked}, err
+}
+
+// currentAt returns the last Raft index at which a stored shard is known to have been current. It is 0 if the store
+// does not say, and every loss then concerns the copy.
+func (w *Writer) currentAt(ctx context.Context, home segue.ShardID) uint64 {
+	auditor, _, _ := w.lookup(ctx, home, auditorKey)
+	since := uint64(w.decodeAuditor(auditor))
+
+	value, _, _ := w.lookup(ctx, home, coverageKey)
+	if n := len(w.signature()); len(value) > n && w.decodeAuditor(value[:n]) != 0 {
+		return max(since, coverage.Decode(value[n:]).Index)
+	}
+
+	return since
 }
 
 func (w *Writer) export(ctx context.Context, j *job, add retain.Sink) error {
@@ -136,6 +148,14 @@ func (w *Writer) sweepLeftovers(ctx context.Context) {
 
 	var jobs []job
 
+	since := map[segue.ShardID]uint64{}
+
+	for _, id := range ids {
+		if confirmed[id].Lossy {
+			since[id] = w.currentAt(ctx, id)
+		}
+	}
+
 	due, lossy := time.Since(w.former.since) >= leftoverAfter, 0
 
 	w.Cluster.Table(func(t *ownership.Table) {
@@ -143,7 +163,11 @@ func (w *Writer) sweepLeftovers(ctx context.Context) {
 			switch logged := retain.Logged(t, id); {
 			case t.At(id).Owner == w.Cluster.ID(), !logged.Admitted:
 				continue
-			case logged.Lossy && lossy < maxRetainedPerSweep:
+			case logged.Lossy && logged.Lacks(disposal.Copy{Since: since[id]}): // it is retained, so it needs no confirmation
+				if !confirmed[id].Lossy || lossy == maxRetainedPerSweep {
+					continue
+				}
+
 				lossy++
 			case !due || !confirmed[id].Admitted:
 				continue

@@ -38,12 +38,12 @@ func (s *Service) sweepCheckpoints(ctx context.Context) (err error) {
 
 func (s *Service) shardsOf(u checkpoint.Used) (shards []backupfile.RetainedShard) {
 	for _, shard := range u.Shards {
-		since := u.Inc
+		since := max(uint64(u.Inc), shard.Index)
 		if shard.Current {
-			since = s.Cluster.Inc()
+			since = uint64(s.Cluster.Inc())
 		}
 
-		shards = append(shards, backupfile.RetainedShard{Shard: s.homeOf(shard.Process), Since: uint64(since)})
+		shards = append(shards, backupfile.RetainedShard{Shard: s.homeOf(shard.Process), Since: since})
 	}
 
 	return shards

@@ -34,7 +34,20 @@ func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 		Durable:  ownership.StorageOf(t.Members[s.Owner].Start) != ownership.StorageNone,
 		Lossy:    losses.Unaccepted,
 		Accepted: losses.Accepted,
+		Lost:     lastLoss(t, id),
 	}
+}
+
+// lastLoss returns a Raft index by which all losses of a shard were recorded, or 0.
+func lastLoss(t *ownership.Table, id segue.ShardID) uint64 {
+	for i := range slices.Backward(t.Losses) {
+		// A full history may have dropped records, which precede its first.
+		if l := &t.Losses[i]; l.Shard == id || (i == 0 && len(t.Losses) >= ownership.MaxLosses) {
+			return l.Index
+		}
+	}
+
+	return 0
 }
 
 // A Claim says that a shard or quarantined process is admitted, as the asking node sees it. It is part of the wire
@@ -44,11 +57,19 @@ type Claim struct {
 	Home     segue.ShardID `msgpack:"h"`
 	Epoch    segue.Epoch   `msgpack:"e"`
 	Accepted uint64        `msgpack:"a"`
+	// Lost is set if the shard has unaccepted losses, and says that the log had all of them by this index.
+	Lost uint64 `msgpack:"x,omitempty"`
 }
 
 // Claims is the request and the response of [peer.MethodAdmitted]. It is part of the wire format.
 type Claims struct {
 	List []Claim `msgpack:"l"`
+}
+
+// A question is one request to an owner. Segue 0.5.0 refuses a request with [Claim].Lost, so such claims go separately.
+type question struct {
+	owner segue.NodeID
+	lossy bool
 }
 
 // Successors is like [Logged], but has the owners of the shards and of their quarantined processes confirm it.
@@ -58,7 +79,7 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 		return next
 	}
 
-	claims := map[segue.NodeID][]Claim{}
+	claims := map[question][]Claim{}
 
 	s.Cluster.Table(func(t *ownership.Table) {
 		for _, id := range homes {
@@ -71,9 +92,14 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 				c.Home = q.Home
 			}
 
-			if next[c.Home].Admitted {
+			home := next[c.Home]
+			if home.Lossy {
+				c.Lost = home.Lost
+			}
+
+			if q := (question{row.Owner, home.Lossy}); home.Admitted {
 				c.Accepted = max(row.Accepted, t.LossesOf(id).Accepted)
-				claims[row.Owner] = append(claims[row.Owner], c)
+				claims[q] = append(claims[q], c)
 			}
 		}
 	})
@@ -81,8 +107,8 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	denied, _ := peer.All(ctx, slices.Collect(maps.Keys(claims)), func(ctx context.Context, _ int, owner segue.NodeID) ([]Claim, error) {
-		return s.denied(ctx, owner, claims[owner]), nil
+	denied, _ := peer.All(ctx, slices.Collect(maps.Keys(claims)), func(ctx context.Context, _ int, q question) ([]Claim, error) {
+		return s.denied(ctx, q, claims[q]), nil
 	})
 
 	for _, c := range slices.Concat(denied...) {
@@ -95,13 +121,13 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 }
 
 // denied returns the claims that an owner does not confirm.
-func (s *Service) denied(ctx context.Context, owner segue.NodeID, claims []Claim) []Claim {
-	confirmed, err := peer.Ask[Claims](ctx, s.Peers, owner, peer.MethodAdmitted, &Claims{List: claims})
+func (s *Service) denied(ctx context.Context, q question, claims []Claim) []Claim {
+	confirmed, err := peer.Ask[Claims](ctx, s.Peers, q.owner, peer.MethodAdmitted, &Claims{List: claims})
 
 	switch {
 	case err == nil:
 		return slices.DeleteFunc(claims, func(c Claim) bool { return slices.Contains(confirmed.List, c) })
-	case errors.Is(err, segue.ErrUnsupported) && time.Since(s.opened) >= reportWait:
+	case errors.Is(err, segue.ErrUnsupported) && !q.lossy && time.Since(s.opened) >= reportWait:
 		return nil // a node older than Segue 0.5.0 cannot tell, so only the table counts
 	}
 
@@ -114,14 +140,20 @@ func (s *Service) ServeAdmitted(_ context.Context, q *Claims) (*Claims, error) {
 }
 
 func (s *Service) holds(c Claim) (ok bool) {
-	s.Cluster.Table(func(t *ownership.Table) { ok = t.At(c.Shard) != nil && !Logged(t, c.Home).Lossy })
+	s.Cluster.Table(func(t *ownership.Table) { ok = t.At(c.Shard) != nil })
 
 	if !ok || !s.Lifecycle.Moment().Lease {
 		return false
 	}
 
 	s.Lifecycle.Driver().Inspect(c.Shard, func(r *handoff.Replica) {
-		ok = r.Admitted() && r.View().Epoch == c.Epoch && r.View().Accepted == c.Accepted
+		ok = handoff.Opened(r) && (c.Lost != 0 || r.Admitted()) && r.View().Epoch == c.Epoch && r.View().Accepted == c.Accepted
+	})
+
+	// The table is read last, because the replica forgets a loss once the table has it.
+	s.Cluster.Table(func(t *ownership.Table) {
+		home := Logged(t, c.Home)
+		ok = ok && (!home.Lossy || (c.Lost != 0 && home.Lost <= c.Lost))
 	})
 
 	return ok
