@@ -70,6 +70,9 @@ type Retained struct {
 	Generation uint64          `json:"generation"`
 	Index      uint64          `json:"index"` // of the Raft log when the file was written
 	Shards     []RetainedShard `json:"shards"`
+	// Source and Incarnation say where the copy was, and which incarnation held it. Segue 0.5.0 omits them.
+	Source      string `json:"source,omitempty"`
+	Incarnation uint64 `json:"incarnation,omitempty"`
 }
 
 // A RetainedShard is a home shard with processes in a retained copy.

@@ -79,6 +79,10 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 			d.attempts = append(d.attempts, inc)
 		}
 
+		if isUnfinished(e.Name()) {
+			d.loadUnfinished(e.Name())
+		}
+
 		if recency(e.Name()) == 0 && !isUsed(e.Name()) {
 			continue
 		}

@@ -15,11 +15,13 @@ import (
 // usedSuffix marks a checkpoint that is never restored again, because all its shards have had a later owner.
 const usedSuffix = "used"
 
-// Used describes such a checkpoint. It stays until [Dir.Delete] gets proof that it is not needed.
+// Used describes such a checkpoint, or an unfinished one. It stays until [Dir.Delete] gets proof that it is not needed.
 type Used struct {
 	Path   string
 	Inc    segue.Incarnation
 	Shards []UsedShard // those with processes
+	// Damaged is set if the file may have further shards, and has not been set aside yet.
+	Damaged bool
 }
 
 // A UsedShard is a shard of a [Used] checkpoint.
@@ -73,19 +75,30 @@ func (d *Dir) Used() []Used {
 	return slices.Clone(d.used)
 }
 
+// Visit is [Each] for a used checkpoint.
+func (d *Dir) Visit(u Used, visit func(Shard)) error {
+	_, err := Each(u.Path, d.node, visit)
+
+	return u.damage(err)
+}
+
 // Delete deletes a used checkpoint. Without a valid proof, it sets the file aside as damaged.
 func (d *Dir) Delete(u Used, proof disposal.Proof) (err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if proof.Valid() {
-		err = os.Remove(u.Path) //nolint:forbidigo // the proof is valid
-	} else {
-		err = os.Rename(u.Path, d.unusedName("damaged"))
-	}
+	aside := d.unusedName("damaged")
 
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("checkpoint: %w", err)
+	for _, path := range u.files() {
+		if proof.Valid() && !u.Damaged {
+			err = os.Remove(path) //nolint:forbidigo // the proof is valid
+		} else {
+			err = os.Rename(path, aside+strings.TrimPrefix(path, u.Path))
+		}
+
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("checkpoint: %w", err)
+		}
 	}
 
 	d.used = slices.DeleteFunc(d.used, func(other Used) bool { return other.Path == u.Path })

@@ -49,8 +49,8 @@ const (
 // Write replaces the file at path with a checkpoint of the shards, and returns once it is on disk. It stops at the
 // first error that shards yields.
 func Write(path string, by Owner, shards iter.Seq2[Shard, error]) error {
-	tmp := path + ".new-" + rand.Text()
-	defer os.RemoveAll(tmp) //nolint:forbidigo // an unfinished file
+	tmp := path + unfinishedInfix + rand.Text()
+	defer os.RemoveAll(tmp) //nolint:forbidigo // the caller still has the shards
 
 	s, err := diskstore.Open(tmp, diskstore.Options{})
 	if err == nil {

@@ -62,7 +62,7 @@ func (s *Service) convert(u checkpoint.Used, needed []backupfile.RetainedShard) 
 	ids := idsOf(needed)
 
 	saved, err := s.Save(Checkpoint, u.Inc, needed, func(add Sink) (err error) {
-		_, damage = checkpoint.Each(u.Path, s.Cluster.ID(), func(shard checkpoint.Shard) {
+		damage = s.Checkpoints.Visit(u, func(shard checkpoint.Shard) {
 			if list := shard.Processes; err == nil && len(list) > 0 && slices.Contains(ids, s.homeOf(list[0].Address)) {
 				err = pour(list, add)
 			}

@@ -19,10 +19,7 @@ import (
 )
 
 // A file is named SOURCE-INCARNATION.N.retained. Those that differ only in N form one copy.
-const (
-	extension   = ".retained"
-	partialName = "retained.partial"
-)
+const extension = ".retained"
 
 // A Source is where a copy was before it was retained.
 type Source string
@@ -61,8 +58,6 @@ func (s *Service) Open() error {
 		return nil
 	}
 
-	s.removePartial()
-
 	entries, err := os.ReadDir(s.DataDir)
 	if err != nil {
 		return fmt.Errorf("list retained copies: %w", err)
@@ -72,6 +67,10 @@ func (s *Service) Open() error {
 		if strings.HasSuffix(e.Name(), extension) {
 			s.register(filepath.Join(s.DataDir, e.Name()))
 		}
+	}
+
+	if err := s.recoverPartial(); err != nil {
+		s.Log.Error("failed to read a retained copy", "file", s.partialPath(), "err", err)
 	}
 
 	return nil
@@ -141,10 +140,6 @@ func (s *Service) remove(f *file, proof disposal.Proof) error {
 	return nil
 }
 
-func (s *Service) removePartial() {
-	_ = os.Remove(filepath.Join(s.DataDir, partialName)) //nolint:forbidigo // the file is incomplete, and its source was not deleted
-}
-
 // A Sink receives the processes of a copy.
 type Sink func(segue.Address, image.Image) error
 
@@ -158,10 +153,10 @@ type Saved struct {
 func (s *Service) Save(from Source, inc segue.Incarnation, shards []backupfile.RetainedShard, fill func(Sink) error) (Saved, error) {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
-	defer s.removePartial()
 
 	header := backupfile.Header{ID: rand.Text(), Started: time.Now().UTC(), Retained: s.origin()}
 	header.Retained.Shards = shards
+	header.Retained.Source, header.Retained.Incarnation = string(from), uint64(inc)
 
 	s.Cluster.Table(func(t *ownership.Table) { header.Cluster = t.Cluster })
 
@@ -169,15 +164,15 @@ func (s *Service) Save(from Source, inc segue.Incarnation, shards []backupfile.R
 
 	count, whole, err := s.writePartial(header, fill)
 	if err == nil && count > 0 {
-		saved.Path, err = s.publish(fmt.Sprintf("%s-%d", from, uint64(inc)))
+		saved.Path, err = s.publish(from, uint64(inc), count)
+	}
+
+	if err == nil || !s.exiting.Load() { // the memory is about to go, so the next start salvages what was written
+		s.removePartial(sourceRemains())
 	}
 
 	if err != nil {
 		return Saved{}, fmt.Errorf("retain state from the %s in %s: %w", from, s.DataDir, err)
-	}
-
-	if count > 0 {
-		s.Log.Warn("retained state that the cluster may lack", "file", saved.Path, "processes", count, "next", "segue losses")
 	}
 
 	saved.Proof = disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: whole, Durable: true}})
@@ -186,7 +181,7 @@ func (s *Service) Save(from Source, inc segue.Incarnation, shards []backupfile.R
 }
 
 func (s *Service) writePartial(header backupfile.Header, fill func(Sink) error) (count int, whole bool, _ error) {
-	f, err := os.OpenFile(filepath.Join(s.DataDir, partialName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(s.partialPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return 0, false, err
 	}
@@ -223,9 +218,9 @@ func (s *Service) skip(addr segue.Address, why error) {
 }
 
 // publish makes the partial file a part of a copy.
-func (s *Service) publish(id string) (path string, err error) {
+func (s *Service) publish(from Source, inc uint64, processes int) (path string, err error) {
 	for n := 1; err == nil; n++ {
-		path = filepath.Join(s.DataDir, fmt.Sprintf("%s.%d%s", id, n, extension))
+		path = filepath.Join(s.DataDir, fmt.Sprintf("%s-%d.%d%s", from, inc, n, extension))
 		_, err = os.Lstat(path)
 	}
 
@@ -233,11 +228,12 @@ func (s *Service) publish(id string) (path string, err error) {
 		return "", err
 	}
 
-	if err := os.Rename(filepath.Join(s.DataDir, partialName), path); err != nil {
+	if err := os.Rename(s.partialPath(), path); err != nil {
 		return "", err
 	}
 
 	s.register(path)
+	s.Log.Warn("retained state that the cluster may lack", "file", path, "processes", processes, "next", "segue losses")
 
 	return path, fsync.Dir(s.DataDir)
 }

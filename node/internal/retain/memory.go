@@ -78,6 +78,8 @@ func (s *Service) Exit(e disposal.Evidence) error {
 		return nil
 	}
 
+	s.exiting.Store(true)
+
 	var held []memoryShard
 	if !disposal.Judge(e).Valid() {
 		held = s.held(d)

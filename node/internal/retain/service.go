@@ -52,6 +52,7 @@ type Service struct {
 
 	opened  time.Time
 	writing chan struct{} // a semaphore for the partial file
+	exiting atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	files   []file
