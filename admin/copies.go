@@ -9,7 +9,8 @@ import (
 )
 
 // A Copy is state that a node has retained in its data directory, because the cluster may lack it. The node deletes
-// it once its shards prove to be complete, or their losses are accepted while it is listed.
+// it once its shards prove to be complete, or their losses are accepted while it is listed. It stays while a running
+// process lacks writes that it has.
 type Copy struct {
 	ID      string          `json:"id"`
 	Node    string          `json:"node"`
@@ -18,9 +19,21 @@ type Copy struct {
 	Shards  []segue.ShardID `json:"shards"`
 	Bytes   uint64          `json:"bytes"`
 	Written time.Time       `json:"written"`
+	// Positions omits the shards whose position is unknown, as in a copy from Segue 0.5.0.
+	Positions []CopyPosition `json:"positions,omitempty"`
+	// Newest are the shards of which no listed copy is known to be newer.
+	Newest []segue.ShardID `json:"newest,omitempty"`
 }
 
-// Copies lists the retained copies of the running nodes, newest first.
+// A CopyPosition is the last write that a [Copy] has of a shard. Of two copies, the one with the higher epoch is newer,
+// or else the one with more writes.
+type CopyPosition struct {
+	Shard  segue.ShardID `json:"shard"`
+	Epoch  segue.Epoch   `json:"epoch"`
+	Writes uint64        `json:"writes"`
+}
+
+// Copies lists the retained copies of the running nodes, newest first by their positions.
 type Copies struct {
 	Copies      []Copy    `json:"copies"`
 	Unreachable []string  `json:"unreachable,omitempty"` // members whose data directories may have more

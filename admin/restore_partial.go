@@ -17,7 +17,8 @@ type RestoreSelection struct {
 // A RestoreScope limits a restore to processes that the cluster lacks.
 type RestoreScope string
 
-// The scopes. Neither replaces an existing process.
+// The scopes. Neither discards a write. RestoreLost replaces an existing process only with its newer state in a retained
+// [Copy], and only if the process resumed from an older copy and has not been written since.
 const (
 	RestoreLost    RestoreScope = "lost"    // processes whose loss has not been accepted
 	RestoreMissing RestoreScope = "missing" // all absent processes, including ended ones and accepted losses
@@ -28,6 +29,9 @@ type PartialRestore struct {
 	Recreated RestoredProcesses `json:"recreated"` // lost or missing before
 	Replaced  RestoredProcesses `json:"replaced"`  // their former state is discarded
 	Kept      uint64            `json:"kept"`      // selected, but left as they are
+	// Conflicts are kept processes that may lack writes of the retained copy, but were written after the loss or cannot be
+	// compared with the copy. To replace one, select its key without a scope.
+	Conflicts RestoredProcesses `json:"conflicts,omitzero"`
 }
 
 // RestoredProcesses counts processes, and names the first 5,000 in order.

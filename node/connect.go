@@ -28,6 +28,7 @@ func (n *Node) connect() {
 
 	n.memory.LastResort = n.plane.LastResort
 	n.retainer.Shelved = n.rewriter.Kept
+	n.retainer.Compare = n.backups.Compare
 	n.monitor.Sources = append(n.monitor.Sources, n.unblock.Source())
 
 	switch {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // MediaType is the content type of a backup.
@@ -80,6 +81,8 @@ type RetainedShard struct {
 	Shard   segue.ShardID `json:"shard"`
 	Since   uint64        `json:"since"`             // losses recorded up to this Raft index do not concern the copy
 	Durable bool          `json:"durable,omitempty"` // it was complete in a store
+	// Position is the last write that the copy has. It is unknown in the files of Segue 0.5.0.
+	Position coverage.Position `json:"position,omitzero"`
 }
 
 // A Loss lists the processes that one shard had lost when the backup began, if no operator had accepted that loss.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
 )
 
@@ -30,8 +31,9 @@ type UsedShard struct {
 	Process string
 	// Current is set if the shard still had no later owner when the running incarnation joined.
 	Current bool
-	// Index is that of its coverage.
-	Index uint64
+	// Index and Position are those of its coverage.
+	Index    uint64
+	Position coverage.Position
 }
 
 func isUsed(path string) bool { return strings.HasPrefix(filepath.Base(path), fileName+"."+usedSuffix) }
@@ -48,7 +50,9 @@ func appendUsed(list []UsedShard, s Shard, current bool) []UsedShard {
 		return list
 	}
 
-	return append(list, UsedShard{Process: s.Processes[0].Address, Current: current, Index: s.Stated().Index})
+	c := s.Stated()
+
+	return append(list, UsedShard{Process: s.Processes[0].Address, Current: current, Index: c.Index, Position: c.HomePosition()})
 }
 
 // retire marks a file without pending shards as used. The lock is held.

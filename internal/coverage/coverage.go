@@ -49,6 +49,16 @@ type Coverage struct {
 	Position Position `msgpack:"w,omitempty"`
 }
 
+// HomePosition returns the position in the copy's home shard. That of a quarantined process is unknown, because its
+// writes are numbered separately.
+func (c *Coverage) HomePosition() Position {
+	if c.Process != "" {
+		return Position{}
+	}
+
+	return c.Position
+}
+
 // Encode returns the stored form of c.
 func (c *Coverage) Encode() []byte {
 	b, _ := wire.Marshal(c) // its types always encode, and Decode would take the empty result for damage

@@ -11,8 +11,8 @@ import (
 //
 // The zero Position is unknown, as for the copies of Segue 0.5.0 and earlier.
 type Position struct {
-	Epoch  segue.Epoch `msgpack:"e"` // the shard's epoch at that write
-	Writes uint64      `msgpack:"w"` // the writes in that epoch so far
+	Epoch  segue.Epoch `json:"epoch"  msgpack:"e"` // the shard's epoch at that write
+	Writes uint64      `json:"writes" msgpack:"w"` // the writes in that epoch so far
 }
 
 // Known reports whether the copy states a position.

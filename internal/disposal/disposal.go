@@ -34,6 +34,8 @@ type Successor struct {
 	Accepted uint64
 	// Lost is a Raft index by which all losses of its shard were recorded, or 0 if that is unknown.
 	Lost uint64
+	// Older is set while it runs a process that resumed from an older state than the copy has.
+	Older bool
 }
 
 // A Proof permits a deletion. The zero value permits none.
@@ -48,7 +50,7 @@ func Judge(e Evidence) Proof {
 	switch old, next := e.Copy, e.Successor; {
 	case old.Empty, e.Consented:
 		return Proof{valid: true}
-	case !next.Admitted:
+	case !next.Admitted, next.Older: // an acceptance gives up missing processes, not the newer state of running ones
 		return Proof{}
 	case !next.Lacks(old):
 		return Proof{valid: next.Durable || !old.Durable}

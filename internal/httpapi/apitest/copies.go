@@ -17,6 +17,7 @@ type OneCopy struct{}
 func (OneCopy) Copies(context.Context) admin.Copies {
 	return admin.Copies{Unreachable: []string{Name(2)}, Copies: []admin.Copy{{
 		ID: "memory-7", Node: Name(1), Files: []string{"/data/memory-7.1.retained"}, Shards: []segue.ShardID{6}, Written: time.Now(),
+		Positions: []admin.CopyPosition{{Shard: 6, Epoch: 2, Writes: 40}}, Newest: []segue.ShardID{6},
 	}}, Shelved: []admin.Shelved{{Kind: "game", Node: Name(1), Processes: 2}}}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/operator"
 )
 
@@ -33,8 +34,9 @@ type partial struct {
 
 	// These are guarded by the lock of the restore until all processes are staged.
 
-	taken map[segue.Address]*taken
-	kept  uint64
+	taken     map[segue.Address]*taken
+	kept      uint64
+	conflicts []string // among the kept ones
 }
 
 // taken is a process that a partial restore overwrites.
@@ -91,7 +93,7 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	err = firstError(err, p.releaseAll(ctx, progress))
 
 	r.svc.Log.WarnContext(ctx, "restored processes from a backup", "backup", r.in.Header.ID,
-		"recreated", result.Recreated.Count, "replaced", result.Replaced.Count, "complete", err == nil)
+		"recreated", result.Recreated.Count, "replaced", result.Replaced.Count, "conflicts", result.Conflicts.Count, "complete", err == nil)
 
 	if errors.Is(err, segue.ErrProcessLost) {
 		err = fmt.Errorf("processes were lost during the restore (%s); run it again: %w", err.Error(), segue.ErrRetry)
@@ -132,19 +134,27 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 		return nil
 	}
 
-	overwrite := p.selection.overwrite
+	step := operator.RecoverStep{Overwrite: p.selection.overwrite}
 	// The backup has no usable state for this process, so it must not replace an existing one.
-	if saved.Condition == backupfile.Ended || saved.Condition == backupfile.Poisoned {
-		overwrite = min(overwrite, operator.Absent)
+	stateless := saved.Condition == backupfile.Ended || saved.Condition == backupfile.Poisoned
+	if stateless {
+		step.Overwrite = min(step.Overwrite, operator.Absent)
 	}
 
-	was, err := p.presence(ctx, saved.Address)
-	if err != nil {
+	var from *image.Provenance
+	if step.Overwrite == operator.Lost {
+		from = p.svc.Images.Retained(saved)
+	}
+
+	was, standing, err := p.presence(ctx, saved.Address, from)
+
+	switch {
+	case err != nil:
 		return fmt.Errorf("failed to check %s: %w", saved.Address, err)
-	}
-
-	if was > overwrite {
-		p.note(saved.Address, nil)
+	case standing == image.Outdated && !stateless:
+		step.Newer = from
+	case was > step.Overwrite:
+		p.keep(saved.Address, standing != image.UpToDate)
 
 		return nil
 	}
@@ -161,27 +171,33 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 	}
 
 	if !p.options.DryRun {
-		t.current, err = p.stage(ctx, saved, overwrite)
+		t.current, err = p.stage(ctx, saved, step)
+	}
+
+	if errors.Is(err, segue.ErrRefused) { // the process was created or written after its presence was checked
+		p.keep(saved.Address, step.Newer != nil)
+
+		return nil
 	}
 
 	t.staged = err == nil
-	if errors.Is(err, segue.ErrRefused) { // the process was created after its presence was checked
-		t, err = nil, nil
-	}
 
-	p.note(saved.Address, t)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.taken[saved.Address] = t
 
 	return err
 }
 
 // stage stages a process, and returns the undelivered messages that it had until then. They cannot change while it
 // is staged.
-func (p *partial) stage(ctx context.Context, saved backupfile.Process, overwrite operator.Presence) (byReceiver, error) {
+func (p *partial) stage(ctx context.Context, saved backupfile.Process, q operator.RecoverStep) (byReceiver, error) {
 	var reply handoff.Body
 
 	err := retry(ctx, func(ctx context.Context) (err error) {
-		step := operator.RestoreStep{Action: operator.Stage, Saved: p.offer(saved)}
-		reply, err = p.send(ctx, saved.Address, &operator.RecoverStep{Step: step, Overwrite: overwrite})
+		q.Step = operator.RestoreStep{Action: operator.Stage, Saved: p.offer(saved)}
+		reply, err = p.send(ctx, saved.Address, &q)
 
 		return err
 	})
@@ -197,37 +213,49 @@ func (p *partial) stage(ctx context.Context, saved backupfile.Process, overwrite
 	return currentMessages(pending), nil
 }
 
-// presence asks the owner whether a process is lost, absent or present. If only lost processes are restored and
-// the shard has no losses, it returns Present without asking.
-func (p *partial) presence(ctx context.Context, addr segue.Address) (was operator.Presence, err error) {
-	if p.selection.overwrite == operator.Lost && !p.losses.include(segue.ShardOf(addr, p.svc.Cluster.Shards())) {
-		return operator.Present, nil
+// presence asks the owner whether a process is lost, absent or present, and how it compares with a saved one that has a
+// provenance. Without that, it returns Present at once if only lost processes are restored and the shard has no losses.
+func (p *partial) presence(
+	ctx context.Context, addr segue.Address, saved *image.Provenance,
+) (was operator.Presence, standing image.Standing, err error) {
+	if saved == nil && p.selection.overwrite == operator.Lost && !p.losses.include(segue.ShardOf(addr, p.svc.Cluster.Shards())) {
+		return operator.Present, image.UpToDate, nil
 	}
 
 	err = retry(ctx, func(ctx context.Context) error {
 		a, err := p.svc.query(ctx, addr, &operator.BackupQuery{Staging: true})
 		if err == nil {
-			was = cmp.Or(a.Presence, operator.Absent)
+			was, standing = cmp.Or(a.Presence, operator.Absent), a.Against(saved)
 		}
 
 		return err
 	})
 	if errors.Is(err, segue.ErrProcessLost) {
-		return operator.Lost, nil
+		return operator.Lost, image.UpToDate, nil
 	}
 
-	return was, err
+	return was, standing, err
 }
 
-// note records a process as overwritten or, if t is nil, as kept.
-func (p *partial) note(addr segue.Address, t *taken) {
+// Compare asks the owner of a process, once, how it compares with its state in a retained copy.
+func (s *Service) Compare(ctx context.Context, addr segue.Address, saved *image.Provenance) (image.Standing, error) {
+	a, err := s.query(ctx, addr, &operator.BackupQuery{Staging: true})
+	if err != nil {
+		return image.UpToDate, err
+	}
+
+	return a.Against(saved), nil
+}
+
+// keep records that a process is left as it is.
+func (p *partial) keep(addr segue.Address, conflict bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if t == nil {
-		p.kept++
-	} else {
-		p.taken[addr] = t
+	p.kept++
+
+	if conflict {
+		p.conflicts = append(p.conflicts, addr.String())
 	}
 }
 
@@ -329,6 +357,9 @@ func (s *Service) endQuarantine(ctx context.Context, addr segue.Address) error {
 
 func (p *partial) result() *admin.PartialRestore {
 	result := &admin.PartialRestore{Kept: p.kept}
+
+	slices.Sort(p.conflicts)
+	result.Conflicts = admin.RestoredProcesses{Count: uint64(len(p.conflicts)), Processes: p.conflicts[:min(len(p.conflicts), maxListed)]}
 
 	for _, addr := range slices.SortedFunc(maps.Keys(p.taken), func(a, b segue.Address) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key))

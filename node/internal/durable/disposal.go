@@ -61,12 +61,14 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 		return proof, nil
 	}
 
-	shards := []backupfile.RetainedShard{{Shard: j.Home, Since: held.Since, Durable: held.Durable}}
+	at, _ := w.lastWrite(ctx, j.Home) // without it, the copy is retained all the same
+	shards := []backupfile.RetainedShard{{Shard: j.Home, Since: held.Since, Durable: held.Durable, Position: at}}
 
 	var saved retain.Saved
 
 	if !j.exported { // a second file would lack the same processes
-		saved, err = w.Retainer.Save(retain.Store, w.Cluster.Inc(), shards, func(add retain.Sink) error { return w.export(ctx, j, add) })
+		export := func(add retain.Sink) error { return w.export(ctx, j, at, add) }
+		saved, err = w.Retainer.Save(retain.Store, w.Cluster.Inc(), shards, export)
 		j.exported = err == nil
 	}
 
@@ -111,13 +113,13 @@ func (w *Writer) currentAt(ctx context.Context, home segue.ShardID) uint64 {
 	return since
 }
 
-func (w *Writer) export(ctx context.Context, j *job, add retain.Sink) error {
+func (w *Writer) export(ctx context.Context, j *job, at coverage.Position, add retain.Sink) error {
 	return w.read(ctx, j.Home, j.Process, func(p *storedProcess) error {
 		s, err := w.revive(p)
 
 		switch {
 		case err == nil:
-			return add(p.addr, image.Image{Root: s.Record})
+			return add(p.addr, image.Image{Root: s.Record}, at)
 		case errors.Is(err, handoff.ErrEntryFormat):
 			return fmt.Errorf("%s was stored by a later version of Segue: %w", p.addr, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -44,6 +45,7 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 
 		if err == nil {
 			w.restamp(ctx, write, loaded)
+			w.markResumed(ctx, write, loaded)
 			w.charge(loaded)
 			d.Loaded(write, loaded)
 		}
@@ -84,6 +86,26 @@ func (w *Writer) restamp(ctx context.Context, load *handoff.Write, l *handoff.Lo
 		if err := w.Images.RestampStored(s); err != nil {
 			w.Log.WarnContext(ctx, "failed to reset the followers of a process that may lack writes",
 				"process", s.Process.String(), "err", err)
+		}
+	}
+}
+
+// markResumed gives the processes of a rewound shard their provenance, so that a newer copy can still replace them.
+// A repair needs none, because the memory has every write.
+func (w *Writer) markResumed(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
+	if !l.Rewound || w.repairs(load) {
+		return
+	}
+
+	from := image.Provenance{Position: l.Coverage.Position, Holder: load.From.Inc}
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		from.Log, from.Epoch = image.LogID(t.ID, t.Generation), t.At(load.Home).Epoch
+	})
+
+	for i := range l.Processes {
+		if err := image.ResumeStored(&l.Processes[i], from); err != nil {
+			w.Log.WarnContext(ctx, "failed to mark a process that may lack writes", "process", l.Processes[i].Process.String(), "err", err)
 		}
 	}
 }

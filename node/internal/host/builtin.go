@@ -35,6 +35,7 @@ type builtin struct {
 	timer   bool
 	codec   handoff.Codec // the codec that the body must have
 	access  Access
+	upkeep  bool                    // it writes, but changes neither the state nor the timers
 	in      image.Condition         // the conditions in which the turn may run
 	defined func(k *kind.Kind) bool // whether a kind has this turn; nil for all kinds, even unknown ones
 	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran
@@ -69,11 +70,18 @@ const (
 // builtins lists the host's own built-in turns. A test compares them with docs/internals/records.md.
 var builtins = []builtin{
 	{name: OutboxMessage, in: Unstaged, run: (*Host).listOutbox},
-	{name: SentMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).removeSent)},
+	{name: SentMessage, codec: handoff.CodecMsgpack, access: Writes, upkeep: true, in: Unstaged, run: withBody((*Host).removeSent)},
 	{name: AttemptMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).attempt)},
 	{name: ListDeadMessage, in: Unstaged, run: (*Host).listDeadLetters},
 	{name: EditDeadMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).editDeadLetters)},
-	{name: ProbationMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).recordProbation)},
+	{
+		name:   ProbationMessage,
+		codec:  handoff.CodecMsgpack,
+		access: Writes,
+		upkeep: true,
+		in:     Unstaged,
+		run:    withBody((*Host).recordProbation),
+	},
 	{name: ActivateMessage, in: Unstaged, run: (*Host).arrive},
 	{name: LoadMessage, access: Writes, in: serving, defined: func(k *kind.Kind) bool { return k.Load != nil }, run: (*Host).runLoader},
 	{name: handoff.MessageReset, access: Writes, in: Unstaged, run: (*Host).reset},
@@ -92,6 +100,7 @@ var builtins = []builtin{
 		name:   handoff.SaveTimer,
 		timer:  true,
 		access: Writes,
+		upkeep: true,
 		in:     Always,
 		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return handoff.Ran{} },
 	},
@@ -147,6 +156,12 @@ func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.To
 	case b != nil && condition&b.in != 0:
 		res := b.call(h, p, e, token)
 		res.Exists = p.Remains()
+
+		if b.upkeep && res.Refusal == "" {
+			p.mu.Lock()
+			p.Maintained(e.Ver)
+			p.mu.Unlock()
+		}
 
 		return res
 	case b == nil && condition&serving != 0 && p.kind != nil:

@@ -9,8 +9,8 @@ import (
 )
 
 // ForBackup turns a [Checkpoint] or [Store] image into an [Opaque] one, without decoding the state. The result
-// has no record if the process is lost or has left nothing behind.
-func (x *Codec) ForBackup(addr segue.Address, saved Image) (backupfile.Process, error) {
+// has no record if the process is lost or has left nothing behind. The provenance describes the copy.
+func (x *Codec) ForBackup(addr segue.Address, saved Image, from Provenance) (backupfile.Process, error) {
 	p := backupfile.Process{Address: addr}
 	if saved.Root.Bytes == nil {
 		return p, nil
@@ -36,6 +36,8 @@ func (x *Codec) ForBackup(addr segue.Address, saved Image) (backupfile.Process, 
 	attachZones(&r, chunks)
 	delete(r.Ext, extUnread)
 
+	r.Ext = with(r.Ext, extProvenance, trace(&r, saved.Root.Ver, from).encode())
+
 	if err := x.adapt(&r, Opaque(), chunks); err != nil {
 		return p, err
 	}
@@ -44,4 +46,15 @@ func (x *Codec) ForBackup(addr segue.Address, saved Image) (backupfile.Process, 
 	p.Record = sealed.Bytes
 
 	return p, err
+}
+
+// Retained returns the provenance that [Codec.ForBackup] has given a process, or nil for any other process of a backup.
+func (x *Codec) Retained(p backupfile.Process) *Provenance {
+	r, _ := handoff.Sealed{Bytes: p.Record}.Record(x.Now()) // an unreadable record has no notes
+
+	if from := ProvenanceOf(r.Ext); from != nil && from.Epoch == 0 {
+		return from
+	}
+
+	return nil
 }

@@ -39,13 +39,21 @@ func newStamp() []byte { return binary.AppendUvarint(nil, rand.Uint64()) }
 
 // RestampStored gives a loaded process a new [Generation], and marks it to be stored again.
 func (x *Codec) RestampStored(s *handoff.Stored) error {
-	k := x.Kinds[s.Process.Kind]
-	if k == nil || !k.Stamped || s.Record.Bytes == nil || s.Ended {
+	if k := x.Kinds[s.Process.Kind]; k == nil || !k.Stamped {
+		return nil
+	}
+
+	return amendStored(s, func(r *handoff.Record) { r.Ext = with(r.Ext, string(Generation), newStamp()) })
+}
+
+// amendStored changes the record of a loaded process that has a state, and marks it to be stored again.
+func amendStored(s *handoff.Stored, change func(*handoff.Record)) error {
+	if s.Record.Bytes == nil || s.Ended {
 		return nil
 	}
 
 	amended, err := s.Record.Amend(s.Record.At, func(r *handoff.Record) error {
-		r.Ext = with(r.Ext, string(Generation), newStamp())
+		change(r)
 
 		return nil
 	})

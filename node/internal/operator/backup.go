@@ -30,6 +30,19 @@ type BackupReply struct {
 	Delivered []handoff.ClientID `msgpack:"d"`
 	Staging   Staging            `msgpack:"s"`
 	Presence  Presence           `msgpack:"e,omitempty"` // set only for a Staging query
+	// Resumed and Ver are set for a Staging query if the process is present and has a provenance.
+	Resumed *image.Provenance `msgpack:"r,omitempty"`
+	Ver     uint64            `msgpack:"v,omitempty"`
+}
+
+// Against compares the process that answered a Staging query with its state in a retained copy. Either may lack a
+// provenance.
+func (a *BackupReply) Against(saved *image.Provenance) image.Standing {
+	if a.Resumed == nil || saved == nil {
+		return image.UpToDate
+	}
+
+	return a.Resumed.Against(saved, a.Ver)
 }
 
 // Saved is a process of a backup on its way between nodes. It is part of the wire format.
@@ -59,6 +72,9 @@ func (o *Service) backUp(p host.Process, q *BackupQuery) (*BackupReply, error) {
 		switch {
 		case q.Staging:
 			reply.Staging, reply.Presence = stagingOf(p), presenceOf(p, false)
+			if from := image.ProvenanceOf(p.Notes()); from != nil && reply.Presence == Present {
+				reply.Resumed, reply.Ver = from, p.Effect.Ver
+			}
 		case p.Is(image.Staged):
 			err = fmt.Errorf("%s belongs to an unfinished restore; complete it first: %w", p.Addr, segue.ErrRefused)
 		case len(q.Delivered) > 0:

@@ -30,6 +30,9 @@ type RecoverStep struct {
 	Step RestoreStep `msgpack:"s"`
 	// Overwrite is the highest presence that Stage replaces. A higher one is refused with [segue.ErrRefused].
 	Overwrite Presence `msgpack:"o"`
+	// Newer is the provenance of the saved record, and lets Stage also replace a process that is [image.Outdated] by it.
+	// It is set only if the owner has reported a provenance, because Segue 0.5.0 refuses the field.
+	Newer *image.Provenance `msgpack:"n,omitempty"`
 	// Together lists, for a Release step, the receivers of this process's messages that are restored too.
 	Together []string `msgpack:"t"`
 	// Rewind is set for Release unless a node runs Segue 0.3.0, which refuses the field.
@@ -64,11 +67,18 @@ func presenceOf(p host.Process, lost bool) Presence {
 	return Absent
 }
 
+// outdated reports whether a saved record, whose provenance may be nil, has every write of a process and more.
+func outdated(p host.Process, saved *image.Provenance) bool {
+	now := BackupReply{Resumed: image.ProvenanceOf(p.Notes()), Ver: p.Effect.Ver}
+
+	return now.Against(saved) == image.Outdated
+}
+
 // runRecoverStep runs one step of a partial restore. For a Stage step, it returns the process's outbox and dead
 // letters, if there are any.
 func (o *Service) runRecoverStep(p host.Process, q *RecoverStep) (*Pending, error) {
 	switch step := &q.Step; {
-	case step.Action == Stage && presenceOf(p, p.Effect.Lost) > q.Overwrite:
+	case step.Action == Stage && presenceOf(p, p.Effect.Lost) > q.Overwrite && !outdated(p, q.Newer):
 		return nil, fmt.Errorf("%s is in use and was kept: %w", p.Addr, segue.ErrRefused)
 	case step.Action == Stage:
 		if err := o.stage(p, step); err != nil {

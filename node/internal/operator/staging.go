@@ -130,6 +130,7 @@ func (o *Service) release(p host.Process, amend func(*savedProcess) error) error
 		return fmt.Errorf("%s: %w", p.Addr, err)
 	}
 
+	o.Driver().Inspect(p.Shard(), func(home *handoff.Replica) { image.ResumeSaved(&r, home.View().Epoch, p.Effect.Ver+1) })
 	o.Driver().AdoptIDs(p.Shard(), p.Addr, ids)
 	o.Driver().AdoptIDs(p.Shard(), p.Addr, asDelivered(saved.ignore, o.Images.Now()))
 	p.Adopt(&r)

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/node/internal/image"
 )
@@ -43,7 +44,7 @@ func (s *Service) shardsOf(u checkpoint.Used) (shards []backupfile.RetainedShard
 			since = uint64(s.Cluster.Inc())
 		}
 
-		shards = append(shards, backupfile.RetainedShard{Shard: s.homeOf(shard.Process), Since: since})
+		shards = append(shards, backupfile.RetainedShard{Shard: s.homeOf(shard.Process), Since: since, Position: shard.Position})
 	}
 
 	return shards
@@ -64,7 +65,7 @@ func (s *Service) convert(u checkpoint.Used, needed []backupfile.RetainedShard) 
 	saved, err := s.Save(Checkpoint, u.Inc, needed, func(add Sink) (err error) {
 		damage = s.Checkpoints.Visit(u, func(shard checkpoint.Shard) {
 			if list := shard.Processes; err == nil && len(list) > 0 && slices.Contains(ids, s.homeOf(list[0].Address)) {
-				err = pour(list, add)
+				err = pour(list, new(shard.Stated()).HomePosition(), add)
 			}
 		})
 		if damage != nil && !errors.Is(damage, checkpoint.ErrDamaged) {
@@ -84,11 +85,11 @@ func (s *Service) convert(u checkpoint.Used, needed []backupfile.RetainedShard) 
 	return s.Checkpoints.Delete(u, saved.Proof)
 }
 
-func pour(list []checkpoint.Process, add Sink) error {
+func pour(list []checkpoint.Process, at coverage.Position, add Sink) error {
 	for _, p := range list {
 		addr, err := segue.ParseAddress(p.Address)
 		if err == nil {
-			err = add(addr, image.Image{Root: handoff.Sealed{Ver: p.Ver, Bytes: p.Record}, Chunks: p.Pieces})
+			err = add(addr, image.Image{Root: handoff.Sealed{Ver: p.Ver, Bytes: p.Record}, Chunks: p.Pieces}, at)
 		}
 
 		if err != nil {

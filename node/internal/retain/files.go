@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/fsync"
 	"github.com/segue-cluster/segue/node/internal/image"
@@ -37,6 +38,8 @@ type File struct {
 	Bytes   int64           `msgpack:"b"`
 	Written time.Time       `msgpack:"t"`
 	Shards  []segue.ShardID `msgpack:"s"`
+	// Positions has an entry for each of the shards, or none if they are not comparable.
+	Positions []coverage.Position `msgpack:"w,omitempty"`
 }
 
 // copyID is unique in the cluster, as incarnations are.
@@ -50,6 +53,24 @@ type file struct {
 	File
 
 	origin backupfile.Retained // zero if the header is unreadable, so that only an operator can delete the file
+}
+
+// belongsTo reports whether the file is from the same cluster and generation. Another log says nothing about it.
+func (f *file) belongsTo(here *backupfile.Retained) bool {
+	return f.origin.Cluster == here.Cluster && f.origin.Generation == here.Generation
+}
+
+// listed returns the file as other nodes see it.
+func (f *file) listed(here *backupfile.Retained) File {
+	listed := f.File
+
+	if f.belongsTo(here) {
+		for _, shard := range f.origin.Shards {
+			listed.Positions = append(listed.Positions, shard.Position)
+		}
+	}
+
+	return listed
 }
 
 // Open finds the files of earlier incarnations.
@@ -140,8 +161,8 @@ func (s *Service) remove(f *file, proof disposal.Proof) error {
 	return nil
 }
 
-// A Sink receives the processes of a copy.
-type Sink func(segue.Address, image.Image) error
+// A Sink receives the processes of a copy, each with the position of its shard.
+type Sink func(segue.Address, image.Image, coverage.Position) error
 
 // Saved is the outcome of [Service.Save].
 type Saved struct {
@@ -192,9 +213,16 @@ func (s *Service) writePartial(header backupfile.Header, fill func(Sink) error) 
 		return 0, false, err
 	}
 
+	from := image.Provenance{Log: image.LogID(header.Retained.Cluster, header.Retained.Generation)}
+	if Source(header.Retained.Source) != Store { // a later incarnation retains a stored shard
+		from.Holder = segue.Incarnation(header.Retained.Incarnation)
+	}
+
 	whole = true
-	err = fill(func(addr segue.Address, saved image.Image) error {
-		p, err := s.Images.ForBackup(addr, saved)
+	err = fill(func(addr segue.Address, saved image.Image, at coverage.Position) error {
+		from.Position = at
+
+		p, err := s.Images.ForBackup(addr, saved, from)
 		if err != nil {
 			s.skip(addr, err)
 

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
 )
 
@@ -33,7 +34,7 @@ func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Pr
 	}
 
 	if list := s.encode(r); len(list) > 0 {
-		shard := backupfile.RetainedShard{Shard: s.homeOf(list[0].Address), Since: e.Copy.Since}
+		shard := backupfile.RetainedShard{Shard: s.homeOf(list[0].Address), Since: e.Copy.Since, Position: positionOf(r)}
 
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -42,6 +43,10 @@ func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Pr
 	}
 
 	return proof
+}
+
+func positionOf(r *handoff.Replica) coverage.Position {
+	return new(handoff.KeptCoverage(r)).HomePosition()
 }
 
 // encode returns the processes of a locked replica, except for those that the store has.
@@ -108,7 +113,7 @@ func (s *Service) held(d *handoff.Driver) (list []memoryShard) {
 		}}
 
 		d.Inspect(id, func(r *handoff.Replica) {
-			shard.Shard, shard.Since = id, r.View().Index
+			shard.RetainedShard = backupfile.RetainedShard{Shard: id, Since: r.View().Index, Position: positionOf(r)}
 			if addr := r.View().Process; addr != (segue.Address{}) {
 				shard.Shard = segue.ShardOf(addr, s.Cluster.Shards())
 			}
@@ -136,6 +141,8 @@ func (s *Service) saveMemory(held []memoryShard) (Saved, error) {
 		return Saved{}, nil
 	}
 
+	slices.SortStableFunc(all, func(a, b memoryShard) int { return a.Position.Compare(b.Position) })
+
 	var shards []backupfile.RetainedShard
 	for _, shard := range all {
 		shards = append(shards, shard.RetainedShard)
@@ -150,7 +157,7 @@ func (s *Service) saveMemory(held []memoryShard) (Saved, error) {
 				seen[p.Address] = true
 			}
 
-			if err := pour(list, add); err != nil {
+			if err := pour(list, shard.Position, add); err != nil {
 				return err
 			}
 		}

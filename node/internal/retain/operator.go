@@ -45,10 +45,12 @@ func (s *Service) Serve(_ context.Context, q *Request) (*Response, error) {
 		a.Shelved = s.Shelved()
 	}
 
+	here := s.origin()
+
 	for _, f := range s.list() {
 		switch {
 		case q.Path == "":
-			a.Files = append(a.Files, f.File)
+			a.Files = append(a.Files, f.listed(&here))
 		case q.Path != f.Path:
 		case q.Discard:
 			return &a, s.remove(&f, disposal.Judge(disposal.Evidence{Consented: true}))
@@ -84,7 +86,17 @@ func (s *Service) ask(ctx context.Context, node segue.NodeID, q *Request) (*Resp
 }
 
 // Copies implements [httpapi.Copies].
-func (s *Service) Copies(ctx context.Context) (all admin.Copies) {
+func (s *Service) Copies(ctx context.Context) admin.Copies {
+	copies, all := s.survey(ctx)
+	for i := range copies {
+		all.Copies = append(all.Copies, copies[i].Copy)
+	}
+
+	return all
+}
+
+// survey returns the copies of all members, newest first, and the other fields of their list.
+func (s *Service) survey(ctx context.Context) (copies []listing, all admin.Copies) {
 	var members []ownership.Member
 
 	s.Cluster.Table(func(t *ownership.Table) {
@@ -115,16 +127,20 @@ func (s *Service) Copies(ctx context.Context) (all admin.Copies) {
 		if a == nil {
 			all.Unreachable = append(all.Unreachable, members[i].Name)
 		} else {
-			all.Copies = append(all.Copies, group(&members[i], a.Files)...)
+			copies = append(copies, group(&members[i], a.Files)...)
 			all.Shelved = append(all.Shelved, shelvedOn(&members[i], a.Shelved)...)
 		}
 	}
 
 	slices.SortFunc(all.Shelved, func(a, b admin.Shelved) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Node, b.Node)) })
 	slices.Sort(all.Unreachable)
-	slices.SortFunc(all.Copies, func(a, b admin.Copy) int { return cmp.Or(b.Written.Compare(a.Written), cmp.Compare(a.ID, b.ID)) })
+	rank(copies)
 
-	return all
+	// The time of writing orders only copies whose positions do not.
+	slices.SortFunc(copies, func(a, b listing) int { return cmp.Or(b.Written.Compare(a.Written), cmp.Compare(a.ID, b.ID)) })
+	newestFirst(copies, func(c *listing) positions { return c.positions })
+
+	return copies, all
 }
 
 func shelvedOn(m *ownership.Member, kinds map[string]uint64) (list []admin.Shelved) {
@@ -136,29 +152,40 @@ func shelvedOn(m *ownership.Member, kinds map[string]uint64) (list []admin.Shelv
 }
 
 // group returns the copies that the files of a member form.
-func group(m *ownership.Member, files []File) (copies []admin.Copy) {
+func group(m *ownership.Member, files []File) (copies []listing) {
 	slices.SortFunc(files, func(a, b File) int { return cmp.Or(cmp.Compare(a.copyID(), b.copyID()), b.Written.Compare(a.Written)) })
 
 	for i, f := range files {
 		if i == 0 || f.copyID() != files[i-1].copyID() {
-			copies = append(copies, admin.Copy{ID: f.copyID(), Node: m.Name, NodeID: m.Node, Written: f.Written, Shards: []segue.ShardID{}})
+			copies = append(copies, listing{Copy: admin.Copy{ID: f.copyID(), Node: m.Name, NodeID: m.Node, Written: f.Written}})
 		}
 
 		c := &copies[len(copies)-1]
-		c.Files = append(c.Files, f.Path)
-		c.Bytes += uint64(f.Bytes)
-		c.Shards = append(c.Shards, f.Shards...)
-		slices.Sort(c.Shards)
-		c.Shards = slices.Compact(c.Shards)
+		c.files = append(c.files, f)
+	}
+
+	for i := range copies {
+		c := &copies[i]
+		c.positions = positions{}
+		newestFirst(c.files, (*File).positions)
+
+		for _, f := range c.files {
+			c.Files = append(c.Files, f.Path)
+			c.Bytes += uint64(f.Bytes)
+
+			for id, p := range f.positions() {
+				c.positions[id] = c.positions[id].Latest(p)
+			}
+		}
 	}
 
 	return copies
 }
 
-func (s *Service) find(ctx context.Context, id string) (admin.Copy, error) {
-	all := s.Copies(ctx)
-	if i := slices.IndexFunc(all.Copies, func(c admin.Copy) bool { return c.ID == id }); i >= 0 {
-		return all.Copies[i], nil
+func (s *Service) find(ctx context.Context, id string) (listing, error) {
+	copies, all := s.survey(ctx)
+	if i := slices.IndexFunc(copies, func(c listing) bool { return c.ID == id }); i >= 0 {
+		return copies[i], nil
 	}
 
 	advice := `see "segue losses copies"`
@@ -166,7 +193,7 @@ func (s *Service) find(ctx context.Context, id string) (admin.Copy, error) {
 		advice = "no answer came from " + strings.Join(all.Unreachable, ", ")
 	}
 
-	return admin.Copy{}, fmt.Errorf("no running node has the copy %q; %s: %w", id, advice, segue.ErrRefused)
+	return listing{}, fmt.Errorf("no running node has the copy %q; %s: %w", id, advice, segue.ErrRefused)
 }
 
 // DiscardCopy implements [httpapi.Copies].
@@ -176,10 +203,10 @@ func (s *Service) DiscardCopy(ctx context.Context, id string) (admin.Copy, error
 		_, err = s.ask(ctx, c.NodeID, &Request{Path: c.Files[i], Discard: true})
 	}
 
-	return c, err
+	return c.Copy, err
 }
 
-// FetchCopy implements [httpapi.Copies]. A process in several files comes from the newest.
+// FetchCopy implements [httpapi.Copies]. A process in several files comes from the one with the newest position.
 func (s *Service) FetchCopy(ctx context.Context, id string, open func(backupfile.Header) (*backupfile.Writer, error)) error {
 	c, err := s.find(ctx, id)
 	if err != nil {
@@ -197,26 +224,31 @@ func (s *Service) FetchCopy(ctx context.Context, id string, open func(backupfile
 
 	seen := map[segue.Address]bool{}
 
-	for _, path := range c.Files {
+	for _, next := range passes(c.files) {
 		in := &remoteFile{read: func(offset int64) (*Response, error) {
-			return s.ask(ctx, c.NodeID, &Request{Path: path, Offset: offset})
+			return s.ask(ctx, c.NodeID, &Request{Path: next.path, Offset: offset})
 		}}
-		if err := merge(out, in, seen); err != nil {
-			return fmt.Errorf("%s on %s: %w", path, c.Node, err)
+
+		later := func(addr segue.Address) bool {
+			return slices.Contains(next.later, segue.ShardOf(addr, s.Cluster.Shards()))
+		}
+
+		if err := merge(out, in, seen, later); err != nil {
+			return fmt.Errorf("%s on %s: %w", next.path, c.Node, err)
 		}
 	}
 
 	return out.Close()
 }
 
-func merge(out *backupfile.Writer, in io.Reader, seen map[segue.Address]bool) error {
+func merge(out *backupfile.Writer, in io.Reader, seen map[segue.Address]bool, later func(segue.Address) bool) error {
 	r, err := backupfile.NewReader(in)
 	if err != nil {
 		return err
 	}
 
 	for p, err := range r.All() {
-		if err == nil && !seen[p.Address] {
+		if err == nil && !seen[p.Address] && !later(p.Address) {
 			seen[p.Address] = true
 			err = out.Add(p)
 		}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +44,8 @@ type Config struct {
 	Log         *slog.Logger
 	Synced      func(kind string) bool   // whether a store has every acknowledged write of a kind
 	Shelved     func() map[string]uint64 // counts the kept states of other major versions, by kind
+	// Compare asks how a running process relates to its state in a retained copy.
+	Compare func(ctx context.Context, addr segue.Address, saved *image.Provenance) (image.Standing, error)
 	// Failing is set when a fatal error ends the node. What its log shows of other copies no longer counts then.
 	Failing *atomic.Bool
 }
@@ -73,11 +77,25 @@ func (s *Service) Run(ctx context.Context) {
 		return
 	}
 
+	// Comparing a large file takes long, and must not delay the writing of another.
+	var sweeps sync.WaitGroup
+	defer sweeps.Wait()
+
+	newer := map[string]*savedProcess{}
+
+	sweeps.Go(func() { s.repeat(ctx, func() error { return s.sweepFiles(ctx, newer) }) })
+	s.repeat(ctx, func() error {
+		_, err := s.saveMemory(nil)
+
+		return errors.Join(err, s.sweepCheckpoints(ctx))
+	})
+}
+
+func (s *Service) repeat(ctx context.Context, sweep func() error) {
 	for wait := sweepEvery; clock.Pause(ctx, wait); {
 		wait = sweepEvery
 
-		_, err := s.saveMemory(nil)
-		if err := errors.Join(err, s.sweepCheckpoints(ctx), s.sweepFiles(ctx)); err != nil {
+		if err := sweep(); err != nil {
 			s.Log.ErrorContext(ctx, "failed to write or delete a retained copy; retrying", "err", err)
 
 			wait = retryAfter
@@ -85,8 +103,9 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// sweepFiles deletes each file that has a proof for all its shards.
-func (s *Service) sweepFiles(ctx context.Context) (err error) {
+// sweepFiles deletes each file that has a proof for all its shards. The map has the last results of
+// [Service.findNewer], by path.
+func (s *Service) sweepFiles(ctx context.Context, newer map[string]*savedProcess) (err error) {
 	files := s.list()
 
 	var shards []backupfile.RetainedShard
@@ -97,14 +116,45 @@ func (s *Service) sweepFiles(ctx context.Context) (err error) {
 	successors, here := s.Successors(ctx, idsOf(shards)), s.origin()
 
 	for i := range files {
-		// The log of another cluster or generation says nothing about the copy.
-		if o := &files[i].origin; o.Cluster == here.Cluster && o.Generation == here.Generation {
-			proof, _ := judge(o.Shards, max(o.Index, uint64(s.Cluster.Inc())), successors)
-			err = errors.Join(err, s.remove(&files[i], proof))
+		if f := &files[i]; f.belongsTo(&here) {
+			err = errors.Join(err, s.sweepFile(ctx, f, maps.Clone(successors), newer))
 		}
 	}
 
 	return err
+}
+
+// sweepFile deletes a file if there is a proof. It compares the processes only if all other evidence is in favor, and
+// only in the shards that have had a loss since.
+func (s *Service) sweepFile(ctx context.Context, f *file, next Successors, newer map[string]*savedProcess) error {
+	listed := max(f.origin.Index, uint64(s.Cluster.Inc()))
+	proof, _ := judge(f.origin.Shards, listed, next)
+
+	lost := slices.DeleteFunc(slices.Clone(f.origin.Shards), func(shard backupfile.RetainedShard) bool {
+		return !next[shard.Shard].Lacks(disposal.Copy{Since: shard.Since})
+	})
+	if !proof.Valid() || len(lost) == 0 {
+		return s.remove(f, proof)
+	}
+
+	p, err := s.findNewer(ctx, f, idsOf(lost), newer[f.Path])
+	if err != nil {
+		return err
+	}
+
+	// A loss that was recorded during the comparison needs an acceptance of its own.
+	if newer[f.Path] = p; p == nil {
+		next = s.Successors(ctx, f.Shards)
+	} else {
+		home := segue.ShardOf(p.addr, s.Cluster.Shards())
+		successor := next[home]
+		successor.Older = true
+		next[home] = successor
+	}
+
+	proof, _ = judge(f.origin.Shards, listed, next)
+
+	return s.remove(f, proof)
 }
 
 // judge returns a proof for a copy of several shards, or the shards that lack one.

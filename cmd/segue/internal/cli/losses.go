@@ -28,18 +28,20 @@ func newLosses(a *app) *cobra.Command {
 					return err
 				}
 
+				copies := a.copiesToShow(ctx, c)
+
 				if err := a.Print(losses, func() string {
 					if len(losses) == 0 {
 						return "no losses\n"
 					}
 
-					return a.lossTable(losses).Text(a.Printer)
+					return a.lossTable(losses, copies.Copies).Text(a.Printer)
 				}); err != nil {
 					return err
 				}
 
 				unaccepted := slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Accepted == 0 && !l.Stranded })
-				a.showCopies(ctx, c, unaccepted)
+				a.showCopies(copies, unaccepted)
 
 				if unaccepted {
 					a.Nextf("segue restore --lost FILE, if you have a backup; run it before you accept the losses")
@@ -62,7 +64,7 @@ func newLosses(a *app) *cobra.Command {
 // shownLost is how many processes the table names for each loss, unless the output is wide.
 const shownLost = 3
 
-func (a *app) lossTable(losses []admin.Loss) *render.Table {
+func (a *app) lossTable(losses []admin.Loss, copies []admin.Copy) *render.Table {
 	t := &render.Table{Columns: []render.Column{
 		{Name: "INDEX", Right: true},
 		{Name: "SHARD", Right: true},
@@ -71,6 +73,11 @@ func (a *app) lossTable(losses []admin.Loss) *render.Table {
 		{Name: "ROLLOUT", Right: true},
 		{Name: "PROCESSES"},
 	}}
+
+	newest := newestCopies(copies)
+	if len(newest) > 0 {
+		t.Columns = slices.Insert(t.Columns, len(t.Columns)-1, render.Column{Name: "NEWEST COPY"})
+	}
 
 	for _, l := range losses {
 		lost := phrase.Count(l.Count)
@@ -87,7 +94,12 @@ func (a *app) lossTable(losses []admin.Loss) *render.Table {
 			names = fmt.Sprintf("%s and %d more (-o wide)", strings.Join(l.Processes[:shownLost], " "), more)
 		}
 
-		t.Add(render.Number(l.Index), strconv.FormatUint(uint64(l.Shard), 10), l.Node, lost, render.Number(l.Rollout), names)
+		row := []string{render.Number(l.Index), strconv.FormatUint(uint64(l.Shard), 10), l.Node, lost, render.Number(l.Rollout)}
+		if len(newest) > 0 {
+			row = append(row, strings.Join(newest[l.Shard], ","))
+		}
+
+		t.Add(append(row, names)...)
 	}
 
 	return t
@@ -103,6 +115,7 @@ func newLossesAccept(a *app) *cobra.Command {
 			"returning process_lost. Existing processes are unaffected. This cannot be undone.\n\n" +
 			"If you have a backup, run \"segue restore --lost\" first: it skips accepted losses.\n" +
 			"A listed copy is deleted once all its losses are accepted, so restore or fetch it first too.\n" +
+			"It stays while it has a newer state of a running process.\n" +
 			"A shard with a loss newer than --seen is refused.",
 		Example: "  segue losses accept 17 --reason \"rebuilt from the orders\"\n  segue losses accept --all --seen 48213",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -37,10 +37,10 @@ func newLossesCopies(a *app) *cobra.Command {
 	}
 }
 
-// showCopies adds the retained copies to the table of losses.
-func (a *app) showCopies(ctx context.Context, c *admin.Client, unaccepted bool) {
+// copiesToShow returns the retained copies if the output is a table.
+func (a *app) copiesToShow(ctx context.Context, c *admin.Client) admin.Copies {
 	if !a.Format.HumanReadable() {
-		return
+		return admin.Copies{}
 	}
 
 	all, err := c.Copies(ctx)
@@ -48,6 +48,24 @@ func (a *app) showCopies(ctx context.Context, c *admin.Client, unaccepted bool) 
 		a.Notef("failed to list retained copies: %v", err)
 	}
 
+	return all
+}
+
+// newestCopies returns the IDs of each shard's newest copies. There are several if they are equal or not comparable.
+func newestCopies(copies []admin.Copy) map[segue.ShardID][]string {
+	newest := map[segue.ShardID][]string{}
+
+	for i := range copies {
+		for _, id := range copies[i].Newest {
+			newest[id] = append(newest[id], copies[i].ID)
+		}
+	}
+
+	return newest
+}
+
+// showCopies adds the retained copies to the table of losses.
+func (a *app) showCopies(all admin.Copies, unaccepted bool) {
 	if len(all.Copies) > 0 {
 		fmt.Fprintf(a.Out, "\n%s", a.copyTable(all.Copies))
 	}
@@ -65,7 +83,8 @@ func (a *app) copyTable(copies []admin.Copy) string {
 	}
 
 	t := &render.Table{Columns: []render.Column{
-		{Name: "COPY"}, {Name: "NODE"}, {Name: "SHARDS", Right: true}, {Name: "SIZE", Right: true}, {Name: "AGE"}, {Name: "FILES"},
+		{Name: "COPY"}, {Name: "NODE"}, {Name: "SHARDS", Right: true}, {Name: "NEWEST FOR"},
+		{Name: "SIZE", Right: true}, {Name: "AGE"}, {Name: "FILES"},
 	}}
 
 	for _, c := range copies {
@@ -74,10 +93,26 @@ func (a *app) copyTable(copies []admin.Copy) string {
 			files = path.Join(path.Dir(c.Files[0]), c.ID+".*")
 		}
 
-		t.Add(c.ID, c.Node, strconv.Itoa(len(c.Shards)), render.Bytes(c.Bytes), a.Since(c.Written), files)
+		t.Add(c.ID, c.Node, strconv.Itoa(len(c.Shards)), a.shardList(c.Newest), render.Bytes(c.Bytes), a.Since(c.Written), files)
 	}
 
 	return t.Text(a.Printer)
+}
+
+// shownShards is how many shards the table names for each copy, unless the output is wide.
+const shownShards = 6
+
+func (a *app) shardList(ids []segue.ShardID) string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = strconv.FormatUint(uint64(id), 10)
+	}
+
+	if more := len(names) - shownShards; more > 0 && a.Format != render.FormatWide {
+		return fmt.Sprintf("%s and %d more (-o wide)", strings.Join(names[:shownShards], ","), more)
+	}
+
+	return strings.Join(names, ",")
 }
 
 func (a *app) adviseOnCopies(all admin.Copies, scope admin.RestoreScope) {
@@ -90,10 +125,22 @@ func (a *app) adviseOnCopies(all admin.Copies, scope admin.RestoreScope) {
 		a.Notef("no answer from %s; a stopped node may have *.retained files in its data directory", strings.Join(all.Unreachable, ", "))
 	}
 
-	if len(all.Copies) > 0 {
-		a.Nextf("segue losses fetch %s FILE && segue restore --%s FILE", all.Copies[0].ID, scope)
-		a.Nextf("segue losses discard %s, if you do not need it; accepting its losses also deletes a copy", all.Copies[0].ID)
+	if len(all.Copies) == 0 {
+		return
 	}
+
+	if len(all.Copies) > 1 {
+		a.Notef("restore each copy, from the top: an older one may have processes that a newer one lacks")
+	}
+
+	a.Nextf("segue losses fetch %s FILE && segue restore --%s FILE", all.Copies[0].ID, scope)
+
+	if scope != admin.RestoreLost {
+		a.Nextf("segue restore --lost FILE, for the running processes that are older than in the copy")
+	}
+
+	a.Nextf("segue losses discard %s, if you do not need it; accepting its losses also deletes a copy, unless running processes are older",
+		all.Copies[0].ID)
 }
 
 func newLossesFetch(a *app) *cobra.Command {

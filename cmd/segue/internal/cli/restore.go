@@ -28,9 +28,11 @@ func newRestore(a *app) *cobra.Command {
 		Short: "Load a backup into an empty cluster, or part of it into a running one",
 		Long: "Without a selection, load a backup into an empty cluster of the same or a newer release, with any\n" +
 			"number of shards. Keep clients away until it has finished.\n\n" +
-			"--lost and --missing restore into a running cluster and never replace an existing process. --key,\n" +
-			"--prefix and --kind narrow them down. On their own, these three replace the selected processes and\n" +
-			"discard their writes since the backup: check with --dry-run first.\n\n" +
+			"--lost and --missing restore into a running cluster and never discard a write. --key, --prefix and\n" +
+			"--kind narrow them down. On their own, these three replace the selected processes and discard their\n" +
+			"writes since the backup: check with --dry-run first.\n\n" +
+			"With a retained copy, --lost also replaces the processes that resumed from an older copy. It keeps\n" +
+			"those that were written since, and lists them as conflicts.\n\n" +
 			"If a restore is interrupted, run it again. Exits with 3 and changes nothing if the file is damaged, the\n" +
 			"cluster is not empty, a selection matches nothing, or the release cannot read a process.",
 		Example: "  segue restore monday.segue\n  segue restore --lost monday.segue\n" +
@@ -102,8 +104,13 @@ func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) 
 		return badBackup(path, err)
 	}
 
-	if err := a.Print(r, a.restoreSheet(r, o.DryRun).String); err != nil {
+	if err := a.Print(r, a.restoreSheet(r, o).String); err != nil {
 		return err
+	}
+
+	if r.Partial != nil && r.Partial.Conflicts.Count > 0 {
+		a.Notef("the processes in conflict lack writes of this copy, which stays until you resolve them or discard it")
+		a.Nextf("segue restore --key KIND/KEY %s, to prefer the copy and discard the writes since the loss", path)
 	}
 
 	if r.Partial != nil && !o.DryRun {
@@ -113,22 +120,31 @@ func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) 
 	return nil
 }
 
-func (a *app) restoreSheet(r admin.Restore, dryRun bool) *render.Sheet {
+func (a *app) restoreSheet(r admin.Restore, o admin.RestoreOptions) *render.Sheet {
 	s, result := backupSheet(r.Backup), "restored"
 
 	switch p := r.Partial; {
 	case p != nil && p.Recreated.Count+p.Replaced.Count == 0:
 		result = "nothing to restore"
-	case dryRun:
+	case o.DryRun:
 		result = "can be restored; nothing was changed"
 	case r.Resumed:
 		result = "restored, resuming an earlier attempt"
 	}
 
 	if p := r.Partial; p != nil {
+		replaced := "discarding their writes since the backup"
+		if o.Select != nil && o.Select.Only != "" {
+			replaced = "older than in this copy"
+		}
+
 		a.listRestored(s, "Recreate", "lost or missing", p.Recreated)
-		a.listRestored(s, "Replace", "discarding their writes since the backup", p.Replaced)
+		a.listRestored(s, "Replace", replaced, p.Replaced)
 		s.Line("Keep", "%s", phrase.Count(p.Kept))
+
+		if p.Conflicts.Count > 0 {
+			a.listRestored(s, "Conflict", "kept, although this copy may have writes that they lack", p.Conflicts)
+		}
 	}
 
 	if r.Unreadable > 0 {

@@ -86,12 +86,12 @@ func TestLossesNameSomeProcesses(t *testing.T) {
 	a := newApp()
 	losses := []admin.Loss{{Processes: []string{"a/1", "a/2", "a/3", "a/4", "a/5"}}}
 
-	if got := a.lossTable(losses).Text(a.Printer); !strings.Contains(got, "a/1 a/2 a/3 and 2 more (-o wide)") {
+	if got := a.lossTable(losses, nil).Text(a.Printer); !strings.Contains(got, "a/1 a/2 a/3 and 2 more (-o wide)") {
 		t.Errorf("the table is\n%s", got)
 	}
 
 	a.Format = render.FormatWide
-	if got := a.lossTable(losses).Text(a.Printer); !strings.Contains(got, "a/4 a/5") {
+	if got := a.lossTable(losses, nil).Text(a.Printer); !strings.Contains(got, "a/4 a/5") {
 		t.Errorf("the wide table is\n%s", got)
 	}
 }
