@@ -49,3 +49,22 @@ func TestDroppedShardIsSurrenderedWithEvidence(t *testing.T) {
 		}
 	}
 }
+
+// The former owner deletes its copy unless the log has a loss that is later than that copy.
+func TestHeirWithoutACopyReportsDespiteAnEarlierLoss(t *testing.T) {
+	t.Parallel()
+
+	self, source := view.Peer{Inc: 1}, view.Peer{Inc: 2}
+
+	for lost, want := range map[uint64]bool{3: true, 5: false} { // 5: the leader has recorded this loss too
+		r := NewReplica(ReplicaConfig{Self: self})
+		ConfirmLosses(r)
+
+		r.view = view.View{Owner: source, Lossy: true, Unaccepted: true, Lost: 3, Session: view.Session{ID: 1, From: source, To: self}}
+		r.Applied(view.View{Owner: self, Epoch: 9, Lossy: true, Unaccepted: true, Lost: lost}, Moment{}, new(Effects))
+
+		if _, reported := Unrecorded(r); reported != want || Opened(r) == want {
+			t.Errorf("with %d lost processes in the log: reported %t, opened %t, want a report: %t", lost, reported, Opened(r), want)
+		}
+	}
+}

@@ -35,10 +35,12 @@ type (
 	count struct {
 		N int `msgpack:"n"`
 	}
+	read struct{}
 )
 
 func bookKind(mirrors int, options ...node.KindOption) node.Kind {
 	return node.NewKind(schema.MustDefine[book]("book", 1), append(options, node.Mirrors(mirrors),
+		node.Query("read", func(_ *node.Turn, b *book, _ read) (count, error) { return count{b.Pages.Len()}, nil }),
 		node.On("write", func(_ *node.Turn, b *book, m count) (count, error) {
 			for range m.N {
 				b.Pages.Set(b.Pages.Len(), strings.Repeat("x", 4096))
