@@ -51,6 +51,7 @@ func appendUsed(list []UsedShard, s Shard, current bool) []UsedShard {
 	}
 
 	c := s.Stated()
+	current = current && !c.Mirror // the owner may have served on, and lost a process that the copy has
 
 	return append(list, UsedShard{Process: s.Processes[0].Address, Current: current, Index: c.Index, Position: c.HomePosition()})
 }

@@ -93,6 +93,32 @@ func TestOldLossKeepsNoCopy(t *testing.T) {
 	})
 }
 
+func TestCheckpointedMirrorIsRetainedForANewLoss(t *testing.T) {
+	t.Parallel()
+
+	inSite(t, "owner's checkpoint gone", node.Config{Expect: 3, Checkpoint: true, Kinds: []node.Kind{bookKind(1)}}, func(s *site) {
+		s.MustStop(s.nodes...)
+
+		// Node 2 keeps no copy, so the shards that it shares with the others are only in their unfinished files.
+		for i := range s.nodes {
+			if path := s.files(i, "checkpoint")[0]; i == 2 {
+				s.must(os.Remove(path))
+			} else {
+				s.must(os.Rename(path, path+".new-KILLED"))
+			}
+		}
+
+		s.bootAll()
+		time.Sleep(70 * time.Second)
+
+		_, files := s.fetchAll()
+		s.restoreLost(files...)
+		s.wantIntact()
+		s.accept()
+		s.wantClean()
+	})
+}
+
 func TestUnfinishedFileBecomesACopy(t *testing.T) {
 	t.Parallel()
 
