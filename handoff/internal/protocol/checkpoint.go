@@ -71,7 +71,7 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 // exclude the passive ones.
 func KeptCoverage(r *Replica) coverage.Coverage {
 	c := r.stated()
-	c.Mirror, c.Index = r.role == Mirroring, r.view.Index
+	c.Mirror, c.Index = r.role == Mirroring, r.currentAt()
 
 	if r.role != Owner {
 		c.Session = max(r.view.LastSession, r.session.ID)

@@ -99,7 +99,10 @@ func (r *Replica) compareFromOwner(f *frame.Frame, out *Effects) {
 		}
 	}
 
-	r.compared.differs = r.compared.differs || (!executes && c.Copy != c.Owner)
+	if !executes && c.Copy != c.Owner {
+		r.compared.differs, r.disk.covered = true, summary{} // the stored coverage has [Replica.currentAt]
+	}
+
 	r.send(frame.Frame{Kind: frame.KindCompared, Shard: f.Shard, Session: f.Session, Comparison: c}, out)
 }
 

@@ -12,6 +12,19 @@ type precedent struct {
 	unaccepted  bool
 }
 
+// currentAt returns a Raft index such that the copy lacks whatever was recorded as lost by then. A mirror or target may
+// have what its owner has lost since the copy began, and one that differs may have what any unaccepted loss stands for.
+func (r *Replica) currentAt() uint64 {
+	switch {
+	case r.compared.differs:
+		return max(r.view.Accepted, 1) // 0 would state nothing
+	case r.role == Mirroring, r.role.target():
+		return max(r.view.Accepted, r.copiedAt)
+	}
+
+	return r.view.Index
+}
+
 // evidence describes the replica's copy, and what the log shows of the one that takes its place.
 func (r *Replica) evidence() disposal.Evidence {
 	v := &r.view

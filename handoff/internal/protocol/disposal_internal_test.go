@@ -68,3 +68,36 @@ func TestHeirWithoutACopyReportsDespiteAnEarlierLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnOwnersCopyIsLaterThanItsLoss(t *testing.T) {
+	t.Parallel()
+
+	self, partner := view.Peer{Inc: 1}, view.Peer{Inc: 2}
+
+	for name, c := range map[string]struct {
+		role           Role
+		differs        bool
+		accepted, want uint64
+	}{
+		"owner":                 {role: Owner, want: 30},
+		"mirror":                {role: Mirroring, want: 10},
+		"mirror, loss accepted": {role: Mirroring, accepted: 20, want: 20},
+		"mirror that differs":   {role: Mirroring, differs: true, accepted: 5, want: 5},
+	} {
+		r := NewReplica(ReplicaConfig{Self: self})
+		v := view.View{Index: 10, Owner: partner, Mirror: self, MirrorSession: 1}
+		r.Applied(v, Moment{}, new(Effects))
+		r.role, r.session.ID, r.compared.differs = c.role, 1, c.differs
+
+		if c.role == Owner {
+			v.Owner, v.Mirror, v.MirrorSession = self, view.Peer{}, 0
+		}
+
+		v.Index, v.Unaccepted, v.Accepted = 30, true, c.accepted
+		r.Applied(v, Moment{}, new(Effects))
+
+		if got := KeptCoverage(r).Index; got != c.want {
+			t.Errorf("%s: the copy states index %d, want %d", name, got, c.want)
+		}
+	}
+}

@@ -133,6 +133,7 @@ type Replica struct {
 	losses losses
 
 	position coverage.Position // the last write that the copy in memory has
+	copiedAt uint64            // mirror, target: the Raft index of the last view before it took this role
 
 	compared comparisons
 
@@ -230,9 +231,13 @@ func (r *Replica) serves(at Moment) bool {
 
 // Applied reports the local log's view after an entry that concerns the shard.
 func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
-	former := r.view
+	former, index := r.view, r.currentAt()
+	if r.role != Mirroring && !r.role.target() {
+		r.copiedAt = v.Index
+	}
+
 	r.view = v
-	r.before = precedent{mirror: former.Mirror, lost: former.Lost, index: former.Index, unaccepted: former.Unaccepted}
+	r.before = precedent{mirror: former.Mirror, lost: former.Lost, index: index, unaccepted: former.Unaccepted}
 	r.track(&former)
 	r.trackMirror()
 	probeApplied(r, &former)

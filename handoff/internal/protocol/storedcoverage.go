@@ -41,7 +41,7 @@ func (r *Replica) cover() {
 		c.Lacks = r.stated().Lacks
 	}
 
-	c.Index = r.view.Index
+	c.Index = r.currentAt()
 	r.disk.covered = now
 	r.write(Write{Op: WriteCoverage, Process: r.disk.apart, Coverage: c})
 }

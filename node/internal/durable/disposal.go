@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,7 @@ func (w *Writer) currentAt(ctx context.Context, home segue.ShardID) uint64 {
 
 	value, _, _ := w.lookup(ctx, home, coverageKey)
 	if n := len(w.signature()); len(value) > n && w.decodeAuditor(value[:n]) != 0 {
-		return max(since, coverage.Decode(value[n:]).Index)
+		return cmp.Or(coverage.Decode(value[n:]).Index, since)
 	}
 
 	return since

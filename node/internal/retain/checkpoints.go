@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -39,7 +40,7 @@ func (s *Service) sweepCheckpoints(ctx context.Context) (err error) {
 
 func (s *Service) shardsOf(u checkpoint.Used) (shards []backupfile.RetainedShard) {
 	for _, shard := range u.Shards {
-		since := max(uint64(u.Inc), shard.Index)
+		since := cmp.Or(shard.Index, uint64(u.Inc))
 		if shard.Current {
 			since = uint64(s.Cluster.Inc())
 		}

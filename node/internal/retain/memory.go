@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/checkpoint"
-	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
 )
 
@@ -34,7 +33,8 @@ func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Pr
 	}
 
 	if list := s.encode(r); len(list) > 0 {
-		shard := backupfile.RetainedShard{Shard: s.homeOf(list[0].Address), Since: e.Copy.Since, Position: positionOf(r)}
+		stated := handoff.KeptCoverage(r)
+		shard := backupfile.RetainedShard{Shard: s.homeOf(list[0].Address), Since: e.Copy.Since, Position: stated.HomePosition()}
 
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -43,10 +43,6 @@ func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Pr
 	}
 
 	return proof
-}
-
-func positionOf(r *handoff.Replica) coverage.Position {
-	return new(handoff.KeptCoverage(r)).HomePosition()
 }
 
 // encode returns the processes of a locked replica, except for those that the store has.
@@ -113,7 +109,9 @@ func (s *Service) held(d *handoff.Driver) (list []memoryShard) {
 		}}
 
 		d.Inspect(id, func(r *handoff.Replica) {
-			shard.RetainedShard = backupfile.RetainedShard{Shard: id, Since: r.View().Index, Position: positionOf(r)}
+			stated := handoff.KeptCoverage(r)
+
+			shard.RetainedShard = backupfile.RetainedShard{Shard: id, Since: stated.Index, Position: stated.HomePosition()}
 			if addr := r.View().Process; addr != (segue.Address{}) {
 				shard.Shard = segue.ShardOf(addr, s.Cluster.Shards())
 			}
