@@ -247,8 +247,9 @@ func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, request []
 
 	own, m := c.raft.Timeline(), c.record(from)
 	common := timeline.Common(own, req.Timeline)
+	member, live := b.incumbent(from)
 
-	if g, live := b.incumbent(from); !c.Leased() || timeline.Compare(own, req.Timeline) != timeline.Diverged || (live && g.Start != req.Start) {
+	if !c.Leased() || timeline.Compare(own, req.Timeline) != timeline.Diverged || (live && member.Start != req.Start) {
 		return fmt.Errorf("%s cannot confirm that the cluster went back in time: %w", c.cfg.Name, segue.ErrRetry)
 	}
 
