@@ -34,6 +34,8 @@ type Successor struct {
 	Accepted uint64
 	// Lost is a Raft index by which all losses of its shard were recorded, or 0 if that is unknown.
 	Lost uint64
+	// Index is the Raft index of this description, or 0. A copy that states a higher one is from a lost branch of the log.
+	Index uint64
 	// Older is set while it runs a process that resumed from an older state than the copy has.
 	Older bool
 }
@@ -65,5 +67,9 @@ func Judge(e Evidence) Proof {
 // Lacks reports whether the successor has lost state that a copy may have. A copy that was current after the last
 // loss lacks the same state.
 func (s Successor) Lacks(c Copy) bool {
+	if s.Index != 0 && c.Since > s.Index {
+		c.Since = 0
+	}
+
 	return (s.Lossy || s.Accepted > c.Since) && (s.Lost == 0 || s.Lost > c.Since)
 }

@@ -37,6 +37,7 @@ func TestJudge(t *testing.T) {
 		"old loss, not admitted":      {old: old{Since: 5}, next: next{Lossy: true, Lost: 4}},
 		"old loss, less safe":         {old: old{Since: 5, Durable: true}, next: next{Admitted: true, Lossy: true, Lost: 4}},
 		"accepted, but resumed older": {old: old{Since: 5, Listed: 6}, next: next{Admitted: true, Accepted: 7, Older: true}},
+		"from a lost branch":          {old: old{Since: 50}, next: next{Admitted: true, Accepted: 7, Lost: 6, Index: 9}},
 		"newer, but discarded":        {next: next{Admitted: true, Older: true}, consented: true, want: true},
 		"accepted, and another loss":  {old: old{Since: 5, Listed: 6}, next: next{Admitted: true, Accepted: 7, Lossy: true}},
 	} {

@@ -202,9 +202,17 @@ func TestRestoredMajority(t *testing.T) {
 		c.WaitReady(c.nodes[1], c.nodes[2])
 		c.Advance(10 * time.Second)
 	}
+	heal := func(c *trio) {
+		startPair(c)
+		c.Heal()
+		c.Advance(time.Minute)
+		c.wantFenced(c.nodes[0])
+	}
 
 	for name, tt := range map[string]struct {
+		rounds    int  // of further writes since the snapshot
 		restarted bool // since the snapshot, so that both branches have the same term
+		survives  bool // the intact node is partitioned instead of killed
 		start     func(c *trio)
 	}{
 		"the intact node starts last": {start: func(c *trio) { startPair(c); c.boot(0) }},
@@ -217,10 +225,22 @@ func TestRestoredMajority(t *testing.T) {
 			c.wantFenced(c.nodes[0])
 			c.boot(0)
 		}},
+		"the intact node was partitioned": {survives: true, start: func(c *trio) { heal(c); c.boot(0) }},
+		"the lost branch is the longer":   {rounds: 40, restarted: true, survives: true, start: func(c *trio) { heal(c); c.boot(0) }},
+		"accepted before the return": {rounds: 40, restarted: true, survives: true, start: func(c *trio) {
+			heal(c)
+			_, err := c.keeper.Admin().AcceptLosses(c.t.Context(), admin.AcceptRequest{All: true, Seen: c.status().Index})
+			c.check(err)
+			c.boot(0)
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateTrio(t, func(c *trio) {
 				old := c.snapshot()
+
+				for range tt.rounds {
+					c.populate(c.nodes[0])
+				}
 
 				if tt.restarted {
 					c.Kill(c.nodes[:]...)
@@ -230,7 +250,12 @@ func TestRestoredMajority(t *testing.T) {
 
 				c.populate(c.nodes[0])
 				held := c.shardsOn(c.nodes[0])
-				c.Kill(c.nodes[:]...)
+
+				if c.Kill(c.nodes[1:]...); tt.survives {
+					c.Partition(c.nodes[0])
+				} else {
+					c.Kill(c.nodes[0])
+				}
 
 				c.dirs[1], c.dirs[2] = old[1], old[2]
 				tt.start(c)
@@ -273,9 +298,16 @@ func (c *trio) wantNoSilentLoss(held []segue.ShardID) {
 		file, err := os.ReadFile(path)
 		c.check(err)
 
-		_, err = c.keeper.Admin().Restore(c.t.Context(), bytes.NewReader(file), int64(len(file)),
-			admin.RestoreOptions{Select: &admin.RestoreSelection{Only: admin.RestoreLost}}, nil)
-		c.check(err)
+		restore := func(selection *admin.RestoreSelection) []string {
+			r, err := c.keeper.Admin().Restore(c.t.Context(), bytes.NewReader(file), int64(len(file)), admin.RestoreOptions{Select: selection}, nil)
+			c.check(err)
+
+			return r.Partial.Conflicts.Processes
+		}
+
+		if conflicts := restore(&admin.RestoreSelection{Only: admin.RestoreLost}); len(conflicts) > 0 {
+			restore(&admin.RestoreSelection{Keys: conflicts})
+		}
 	}
 
 	for i := range accounts {

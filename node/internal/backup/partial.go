@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/operator"
@@ -225,7 +226,7 @@ func (p *partial) presence(
 	err = retry(ctx, func(ctx context.Context) error {
 		a, err := p.svc.query(ctx, addr, &operator.BackupQuery{Staging: true})
 		if err == nil {
-			was, standing = cmp.Or(a.Presence, operator.Absent), a.Against(saved)
+			was, standing = cmp.Or(a.Presence, operator.Absent), p.svc.standing(addr, a, saved)
 		}
 
 		return err
@@ -244,7 +245,24 @@ func (s *Service) Compare(ctx context.Context, addr segue.Address, saved *image.
 		return image.UpToDate, err
 	}
 
-	return a.Against(saved), nil
+	return s.standing(addr, a, saved), nil
+}
+
+// standing compares the process that answered a Staging query with its state in a retained copy. A process that went
+// back in time together with the Raft log has no provenance, because its owner noticed nothing. Only its version
+// shows that it lacks writes, and it may have others.
+func (s *Service) standing(addr segue.Address, a *operator.BackupReply, saved *image.Provenance) image.Standing {
+	wentBack := false
+
+	if shard := segue.ShardOf(addr, s.Cluster.Shards()); a.Resumed == nil && saved != nil && a.Ver != 0 && a.Ver < saved.Ver {
+		s.Cluster.Table(func(t *ownership.Table) { wentBack = shardstate.WentBack(t, shard) })
+	}
+
+	if wentBack {
+		return image.Conflicting
+	}
+
+	return a.Against(saved)
 }
 
 // keep records that a process is left as it is.

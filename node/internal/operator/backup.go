@@ -30,7 +30,7 @@ type BackupReply struct {
 	Delivered []handoff.ClientID `msgpack:"d"`
 	Staging   Staging            `msgpack:"s"`
 	Presence  Presence           `msgpack:"e,omitempty"` // set only for a Staging query
-	// Resumed and Ver are set for a Staging query if the process is present and has a provenance.
+	// Ver is set for a Staging query if the process is present, and Resumed if it also has a provenance.
 	Resumed *image.Provenance `msgpack:"r,omitempty"`
 	Ver     uint64            `msgpack:"v,omitempty"`
 }
@@ -72,8 +72,8 @@ func (o *Service) backUp(p host.Process, q *BackupQuery) (*BackupReply, error) {
 		switch {
 		case q.Staging:
 			reply.Staging, reply.Presence = stagingOf(p), presenceOf(p, false)
-			if from := image.ProvenanceOf(p.Notes()); from != nil && reply.Presence == Present {
-				reply.Resumed, reply.Ver = from, p.Effect.Ver
+			if reply.Presence == Present {
+				reply.Resumed, reply.Ver = image.ProvenanceOf(p.Notes()), p.Effect.Ver
 			}
 		case p.Is(image.Staged):
 			err = fmt.Errorf("%s belongs to an unfinished restore; complete it first: %w", p.Addr, segue.ErrRefused)

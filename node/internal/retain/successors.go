@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -35,11 +36,16 @@ func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 		Lossy:    losses.Unaccepted,
 		Accepted: losses.Accepted,
 		Lost:     lastLoss(t, id),
+		Index:    t.Index,
 	}
 }
 
 // lastLoss returns a Raft index by which all losses of a shard were recorded, or 0.
 func lastLoss(t *ownership.Table, id segue.ShardID) uint64 {
+	if shardstate.WentBack(t, id) { // a copy may state an index of the lost branch of the log, which cannot be compared
+		return 0
+	}
+
 	for i := range slices.Backward(t.Losses) {
 		// A full history may have dropped records, which precede its first.
 		if l := &t.Losses[i]; l.Shard == id || (i == 0 && len(t.Losses) >= ownership.MaxLosses) {
