@@ -146,9 +146,9 @@ func (dp *Plane) begin(d *handoff.Driver) error {
 	dp.Restorer.Regroup(states, dp.Cluster.Shards())
 	dp.Restorer.Begin(dp.Lifecycle)
 
-	if err := dp.Restorer.SkipTo(states, d.Self()); err != nil {
-		dp.Fatal(err)
-	}
+	// The node has offered nothing yet. If it owns a shard already, the leader has not counted on its checkpoint, and
+	// has recorded any loss.
+	_ = dp.Restorer.SkipTo(states, d.Self())
 
 	if err := dp.Restorer.Dir.LoadEarlier(); err != nil {
 		return err // without a published driver, the node neither offers its shards nor writes a checkpoint
