@@ -358,6 +358,8 @@ func (c *Cluster) Run(ctx context.Context) error {
 		c.cfg.Logger.WarnContext(ctx, "death detection is unavailable; peers on this host will rely on timeouts", "err", err)
 	}
 
+	c.yielder.resume()
+
 	// The transport, gossip, Raft and RPC stop last, because the other loops use them.
 	base, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)

@@ -91,7 +91,7 @@ func (c *Cluster) loadCounts() {
 		return
 	}
 
-	c.yielder.resume(id, saved.UsedSince)
+	c.yielder.stored = saved.UsedSince
 
 	last := &receivedGrant{index: saved.Index}
 

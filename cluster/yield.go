@@ -28,6 +28,7 @@ func (c *Cluster) Yielding() error {
 type yielder struct {
 	c       *Cluster
 	tracker *precedence.Tracker
+	stored  int64 // an earlier run's [yielder.usedSince]
 
 	mu      sync.Mutex                   // orders the observations and verdicts
 	verdict atomic.Pointer[yieldVerdict] // nil while the cluster serves
@@ -53,10 +54,10 @@ func (y *yielder) usedSince() int64 {
 	return y.c.cfg.Time.Read().Wall - int64(claim.UsedFor)
 }
 
-// resume continues from an earlier run's [yielder.usedSince]. Only the system clock can measure the downtime.
-func (y *yielder) resume(id ownership.ClusterID, usedSince int64) {
-	if usedSince != 0 {
-		y.tracker.Resume(y.now(), precedence.ID(id[:]), time.Duration(y.c.cfg.Time.Read().Wall-usedSince))
+// resume continues from the stored time in use. Only the system clock can measure the downtime.
+func (y *yielder) resume() {
+	if id, _ := y.c.identityOfCluster(); y.stored != 0 {
+		y.tracker.Resume(y.now(), precedence.ID(id[:]), time.Duration(y.c.cfg.Time.Read().Wall-y.stored))
 	}
 }
 
