@@ -124,7 +124,8 @@ func (s *site) startWith(flags string, group ...*machine) {
 		cfg, err := node.LoadConfig(args, env, io.Discard)
 		s.check(err)
 
-		cfg.Name, cfg.Machine, cfg.Release = m.name, m.name, "1.0.0"
+		cfg.Name, cfg.Machine = m.name, m.name
+		cfg.Release = "1.0.0"
 		cfg.Logger, cfg.Kinds = nil, []node.Kind{journalKind()}
 		cfg.Network = testcluster.WithLocks{Locks: m.locks}
 

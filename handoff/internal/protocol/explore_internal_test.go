@@ -78,14 +78,16 @@ func TestExploreComparisons(t *testing.T) {
 		{name: "shared store; passivation", sessions: 1, storage: ownership.StorageShared, passivates: true, atomic: true},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			p.processes, p.requests, p.compares = 1, [2]int{1, 0}, true
+			p.processes, p.requests = 1, [2]int{1, 0}
+			p.compares = true
 			exploreFully(t, &p)
 		})
 	}
 
 	for _, p := range []plan{{name: "a target drops a member"}, {name: "a new mirror drops a member", pair: true}} {
 		t.Run(p.name, func(t *testing.T) {
-			p.processes, p.sessions, p.blocks = 1, 2, 1
+			p.processes, p.sessions = 1, 2
+			p.blocks = 1
 			dropsMember(&p)
 			exploreFully(t, &p)
 		})

@@ -157,7 +157,8 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 	}
 
 	if load.Process == (segue.Address{}) {
-		if l.Coverage.Position, err = w.lastWrite(ctx, load.Home); err != nil {
+		l.Coverage.Position, err = w.lastWrite(ctx, load.Home)
+		if err != nil {
 			return err
 		}
 	}
