@@ -51,7 +51,7 @@ func (c *CheckpointCheck) Source() Source {
 
 // Run checks until ctx is done or the node begins to stop, when the checkpoint itself uses up the space.
 func (c *CheckpointCheck) Run(ctx context.Context) {
-	if c.Dir == "" || c.Lifecycle.Wait(ctx) != nil {
+	if c.Dir == "" {
 		return
 	}
 
@@ -64,8 +64,12 @@ func (c *CheckpointCheck) Run(ctx context.Context) {
 	var measuring sync.WaitGroup
 	defer measuring.Wait()
 
-	// Measuring a large state takes minutes, which must not delay the probes.
-	measuring.Go(func() { every(measureEvery, func() { c.needed.Store(checkpoint.Space(c.Measure(ctx))) }) })
+	// The probes wait neither for the node to join nor for an estimate, which takes minutes for a large state.
+	measuring.Go(func() {
+		if c.Lifecycle.Wait(ctx) == nil {
+			every(measureEvery, func() { c.needed.Store(checkpoint.Space(c.Measure(ctx))) })
+		}
+	})
 	every(probeEvery, func() { c.check(ctx) })
 }
 

@@ -3,6 +3,7 @@ package health_test
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -40,6 +41,28 @@ func TestCheckpointThatWouldNotFit(t *testing.T) {
 			if got := c.Problem(); (got != "") != step.warn || strings.Contains(got, "would not fit") != step.warn {
 				t.Errorf("%+v: Problem() = %q", step, got)
 			}
+		}
+	})
+}
+
+func TestDirectoryIsProbedBeforeTheNodeJoins(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &health.CheckpointCheck{
+			Dir:       filepath.Join(t.TempDir(), "missing"),
+			Lifecycle: &lifecycle.State{Stopped: make(chan struct{})},
+			Free:      func() (uint64, bool) { return 0, false },
+			Log:       slog.New(slog.DiscardHandler),
+		}
+		defer synctest.Wait()
+		defer close(c.Lifecycle.Stopped) // without a cluster, a wait for the start must not end with the context
+
+		go c.Run(t.Context())
+
+		time.Sleep(5 * time.Second)
+
+		if got := c.Problem(); !strings.Contains(got, "could not be written") {
+			t.Errorf("Problem() = %q", got)
 		}
 	})
 }
