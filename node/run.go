@@ -180,6 +180,12 @@ func (n *Node) releaseState() error {
 
 	retained := n.retainer.Exit(n.drainer.Evidence())
 
+	if n.drainer.Left() {
+		if err := n.recordTakeover(handedOver); err != nil {
+			n.log.Warn("failed to record that this instance has handed over its state", "err", err)
+		}
+	}
+
 	n.closeSockets()
 	n.storage.close()
 

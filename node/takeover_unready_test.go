@@ -71,3 +71,30 @@ func TestRefusedTakeoverDrains(t *testing.T) {
 		t.Error("the node ended without a drain")
 	}
 }
+
+// The store of an instance that has handed over its shards is no state. That instance must not start before the one
+// that has them, however often its supervisor tries.
+func TestInstanceWithAnEmptiedStoreNamesItsSibling(t *testing.T) {
+	t.Parallel()
+
+	c, parent := newLoopbackNodes(t), t.TempDir()
+
+	first := node.Config{
+		Name: "first", Join: []string{}, Takeover: filepath.Join(t.TempDir(), "sock"), DataDir: filepath.Join(parent, "first"),
+		Durability: node.DurabilityAsync, Shards: 4, Kinds: []node.Kind{counterKind()},
+	}
+	second := first
+	second.Name, second.DataDir = "second", filepath.Join(parent, "second")
+
+	old, next := c.Start(first), c.Launch(second)
+	c.Await("the listeners are taken over", func() bool { return next.Log.Has("took over") })
+	c.MustStop(old)
+	c.MustStop(next)
+
+	for range 2 {
+		_, err := c.TryLaunch(first)
+		says(t, err, second.DataDir+" holds the state")
+	}
+
+	c.Start(second)
+}

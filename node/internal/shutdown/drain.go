@@ -41,7 +41,11 @@ type Drainer struct {
 	NotifyStopping func(context.Context) // called when the drain begins
 
 	evidence disposal.Evidence
+	left     bool
 }
+
+// Left reports whether [Drainer.Drain] has handed everything over and left the cluster.
+func (dr *Drainer) Left() bool { return dr.left }
 
 // Evidence returns what [Drainer.Drain], if it ran, has established about the state that is still in memory.
 func (dr *Drainer) Evidence() disposal.Evidence { return dr.evidence }
@@ -78,7 +82,7 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 
 	err := dr.handOver(draining)
 	left := err == nil
-	dr.evidence.Successor.Admitted = left
+	dr.left, dr.evidence.Successor.Admitted = left, left
 
 	switch {
 	case err != nil && dr.Writer != nil:
