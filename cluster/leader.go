@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
@@ -268,8 +269,8 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if len(absent.Transfers) > 0 {
-		return absent.Transfers
+	if cmds := append(succession.NoteRestores(t), absent.Transfers...); len(cmds) > 0 {
+		return cmds
 	}
 
 	if cmds := w.place(t); len(cmds) > 0 {

@@ -154,6 +154,8 @@ func (n *Node) profile() ownership.Profile {
 	p.Zone = n.cfg.Zone
 	p.Machine = n.cfg.Machine
 	p.ReplacesMirrors = true
+	p.Restoring = n.restorer.Latest() != 0 || n.lifecycle.Restoring.Load()
+
 	if d := n.lifecycle.Driver(); d != nil {
 		p.MayAdopt = d.MayAdopt()
 	} else if n.restorer.Latest() != 0 {

@@ -36,6 +36,8 @@ type Profile struct {
 	// Unverified is set until the node has reached its store and found it to be the cluster's, and while it reads
 	// a checkpoint.
 	Unverified bool `msgpack:"sv,omitempty"`
+	// Restoring is set while the node has a checkpoint that it could restore again after a crash.
+	Restoring bool `msgpack:"rs,omitempty"`
 
 	// ReplacesMirrors is set if the node, as an owner, keeps a shard's old mirror until the newly assigned mirror
 	// is in sync. MayAdopt is set while the node, as such a new mirror, has a complete copy that the log does not

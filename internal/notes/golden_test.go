@@ -123,6 +123,7 @@ func samples() []sample {
 		sampleOf("replaceable_withdrawn", replaceable, notes.Replaceable.Of(15), false).after(0, "store/replaceable/15", 1),
 		sampleOf("replaceable_again", replaceable, notes.Replaceable.Of(15), true).after(0, "store/replaceable/15", 2),
 		sampleOf("reserving", "reserving/{inc}", notes.Reserving.Of(15), true),
+		sampleOf("restoring", "restoring/{inc}", notes.Restoring.Of(15), true),
 		sampleOf("overdue", "overdue/{inc}", notes.Overdue.Of(15), true),
 		sampleOf("failover", "failover/{inc}", notes.Failover.Of(15), notes.FailoverTimes{Setting: 2 * time.Second, Wait: 5 * time.Second}),
 		operatorSample(),

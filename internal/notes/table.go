@@ -88,6 +88,11 @@ var (
 	Reserving = PerIncarnation[bool]{declare(
 		Spec{Key: "reserving/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
+	// Restoring is true while an incarnation has a checkpoint that it could restore again after a crash, so that
+	// any leader awaits it. A leader of Segue 0.5.0 ignores it.
+	Restoring = PerIncarnation[bool]{declare(
+		Spec{Key: "restoring/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
+
 	// Overdue is true once a stopping node that still mirrors shards is close to its drain timeout. Their owners
 	// then stop waiting for turns, so as to replace the mirror before it exits.
 	Overdue = PerIncarnation[bool]{declare(

@@ -33,7 +33,7 @@ type Decision struct {
 func Decide(t *ownership.Table, ev *Evidence) Decision {
 	d := decider{t: t, ev: ev, load: placement.LoadOf(t)}
 
-	for _, id := range slices.SortedFunc(maps.Keys(t.Members), func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) }) {
+	for _, id := range sorted(t.Members) {
 		if reason := ev.Members[id].Expired; reason != "" && !t.Members[id].Fenced {
 			d.fence(id, reason)
 		}
@@ -50,6 +50,10 @@ func Decide(t *ownership.Table, ev *Evidence) Decision {
 	}
 
 	return d.Decision
+}
+
+func sorted[V any](byNode map[segue.NodeID]V) []segue.NodeID {
+	return slices.SortedFunc(maps.Keys(byNode), func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
 }
 
 // A decider is the state of one call of [Decide].

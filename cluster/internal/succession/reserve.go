@@ -1,11 +1,13 @@
 package succession
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 // Reserves reports whether the shards of an unresponsive member must wait for its return, because its data
@@ -16,15 +18,34 @@ func Reserves(t *ownership.Table, ev *Evidence, node segue.NodeID) bool {
 		return false
 	}
 
+	saved := known.Checkpointed || notes.Restoring.Of(m.Inc).Read(t).Value
+
 	switch m.Storage() {
 	case ownership.StorageLocal:
 		return true
 	case ownership.StorageShared:
-		return known.Checkpointed
+		return saved
 	case ownership.StorageNone:
 	}
 
-	return known.Checkpointed || known.Reserved || restoring(t, &m, &known) || (m.Hosting && !known.Crashed && unwitnessed(t, ev, &m))
+	unannounced := m.Hosting && !known.Crashed && (known.Withdrawn || unwitnessed(t, ev, &m))
+
+	return saved || known.Reserved || restoring(t, &m, &known) || unannounced
+}
+
+// NoteRestores returns the commands that bring [notes.Restoring] in line with the members' profiles. They must
+// precede any transfer: once a member owns a shard again, only the note shows that its checkpoint still counts.
+func NoteRestores(t *ownership.Table) (cmds []ownership.Command) {
+	noted := maps.Collect(notes.Restoring.All(t))
+
+	for _, id := range sorted(t.Profiles) {
+		if m, p := t.Members[id], t.Profiles[id]; p.Restoring != noted[m.Inc] && !m.Fenced && m.Storage() != ownership.StorageLocal {
+			write, _ := notes.Restoring.Of(m.Inc).Read(t).Commands(p.Restoring) // a bool always encodes
+			cmds = append(cmds, write...)
+		}
+	}
+
+	return cmds
 }
 
 // restoring reports whether a member may have a checkpoint of shards that one of its former
