@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 const (
@@ -57,14 +58,24 @@ func Forgotten(t *ownership.Table, votes func(segue.NodeID) bool, dead func(segu
 	return over
 }
 
-// Needed reports whether a node owns a shard or a quarantined process, takes part in a session, or is a mirror.
+// Needed reports whether a node owns a shard or a quarantined process, takes part in a session, is a mirror, or has
+// the saved copy of a former mirror.
 func Needed(t *ownership.Table, id segue.NodeID) bool {
-	for _, s := range t.All() {
+	mirrored := false
+
+	for shard, s := range t.All() {
 		if s.Owner == id || (s.Session.ID != 0 && (s.Session.From == id || s.Session.To == id)) ||
 			(s.Mirror.Session != 0 && s.Mirror.Node == id) {
 			return true
 		}
+
+		mirrored = mirrored || t.FormerMirrorOf(shard) == id
 	}
 
-	return false
+	m := t.Members[id]
+	if !mirrored || m.Fenced {
+		return mirrored && t.Awaited(id)
+	}
+
+	return m.Storage() == ownership.StorageLocal || notes.Restoring.Of(m.Inc).Read(t).Value
 }

@@ -8,15 +8,54 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Awaited reports whether a node has stopped and may have its shards on disk, in a checkpoint or an embedded
-// store. Shards without a mirror are not reassigned until the node returns or an operator forces it to leave.
+// Awaited reports whether a node has stopped and may have shards on disk, in a checkpoint or an embedded store, as
+// their owner or their former mirror. Without another copy, they are not reassigned until the node returns or an
+// operator forces it to leave.
 //
 // The table records this by setting both Fenced and Draining on a member that has a data directory (Durable).
 // Reusing those flags avoids a new command level. [Table.Await] and [Table.Abandon] maintain that encoding.
 func (t *Table) Awaited(node segue.NodeID) bool {
 	m := t.Members[node]
 
-	return m.Fenced && m.Draining && m.Durable && t.Owns(node)
+	return m.Fenced && m.Draining && m.Durable && t.hasCopy(node)
+}
+
+// AwaitedFor returns the node that a shard waits for: its owner, or else its former mirror.
+func (t *Table) AwaitedFor(shard segue.ShardID) (node segue.NodeID, awaited bool) {
+	if owner := t.At(shard).Owner; t.Awaited(owner) {
+		return owner, true
+	}
+
+	mirror := t.FormerMirrorOf(shard)
+
+	return mirror, t.Awaited(mirror)
+}
+
+// A FormerMirror is a node that was still a shard's mirror when an owner stopped serving.
+type FormerMirror struct {
+	Node     segue.NodeID
+	OwnerInc segue.Incarnation
+}
+
+// FormerMirrorOf returns the node whose disk may have all writes that a shard's absent owner acknowledged, or zero. A
+// recovery from quorum loss voids that proof, because it may have dropped an entry that ended the mirror.
+func (t *Table) FormerMirrorOf(shard segue.ShardID) segue.NodeID {
+	if f, s := t.FormerMirrors[shard], t.At(shard); f.OwnerInc == s.OwnerInc && uint64(s.Epoch) > t.Base.Index {
+		return f.Node
+	}
+
+	return segue.NodeID{}
+}
+
+// hasCopy reports whether a node is the owner, the mirror or the former mirror of a shard.
+func (t *Table) hasCopy(node segue.NodeID) bool {
+	for id, s := range t.All() {
+		if s.Owner == node || s.Mirror.Node == node || t.FormerMirrorOf(id) == node {
+			return true
+		}
+	}
+
+	return false
 }
 
 // Owns reports whether any incarnation of a node owns a shard.
@@ -36,7 +75,7 @@ func (t *Table) Await(node segue.NodeID, reason string) []Command {
 	m := t.Members[node]
 
 	var cmds []Command
-	if !m.Draining && t.Owns(node) {
+	if !m.Draining && t.hasCopy(node) {
 		cmds = append(cmds, Drain{Node: node, Inc: m.Inc, On: true})
 	}
 
@@ -52,7 +91,7 @@ func (t *Table) Abandon(node segue.NodeID, reason string) []Command {
 	m := t.Members[node]
 
 	var cmds []Command
-	if m.Draining && m.Durable && t.Owns(node) {
+	if m.Draining && m.Durable && t.hasCopy(node) {
 		cmds = append(cmds, Drain{Node: node, Inc: m.Inc})
 	}
 

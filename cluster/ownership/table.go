@@ -52,6 +52,9 @@ type Table struct {
 	// derives it from the log, and no command depends on it. The map is replaced, never modified.
 	Evicted map[segue.ShardID]LossSummary
 
+	// FormerMirrors is derived and replaced like Evicted. See [Table.FormerMirrorOf].
+	FormerMirrors map[segue.ShardID]FormerMirror
+
 	// Quarantined holds the processes that are separated from their shards, at most [MaxQuarantined]. A record's
 	// position never changes.
 	Quarantined []Quarantined

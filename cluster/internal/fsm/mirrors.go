@@ -68,5 +68,19 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		}
 	}
 
-	m.mirrors.Store(&next)
+	m.setMirrors(next)
+}
+
+// setMirrors replaces the former mirrors, also in the table. The lock is held.
+func (m *Machine) setMirrors(all formerMirrors) {
+	m.mirrors.Store(&all)
+	m.table.FormerMirrors = nil
+
+	if len(all) > 0 {
+		m.table.FormerMirrors = make(map[segue.ShardID]ownership.FormerMirror, len(all))
+	}
+
+	for id, f := range all {
+		m.table.FormerMirrors[id] = ownership.FormerMirror{Node: f.Node, OwnerInc: f.OwnerInc}
+	}
 }

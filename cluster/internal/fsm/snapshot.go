@@ -126,7 +126,7 @@ func (m *Machine) Restore(r io.Reader) error {
 
 	m.table, m.former = t, i.Metadata.Former
 	m.losses.restore(i.Metadata.Losses, t)
-	m.mirrors.Store(&i.Metadata.Mirrors)
+	m.setMirrors(i.Metadata.Mirrors)
 	m.gap.Store(i.Metadata.Gap)
 	clear(m.switches)
 	clear(m.lineage)

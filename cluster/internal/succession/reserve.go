@@ -49,14 +49,14 @@ func NoteRestores(t *ownership.Table) (cmds []ownership.Command) {
 }
 
 // restoring reports whether a member may have a checkpoint of shards that one of its former
-// incarnations still owns.
+// incarnations still owns, or mirrored for an absent owner.
 func restoring(t *ownership.Table, m *ownership.Member, known *Member) bool {
 	if known.Heard && known.Offer.Inc == 0 {
 		return false
 	}
 
-	for _, s := range t.All() {
-		if s.Owner == m.Node && s.OwnerInc < m.Inc {
+	for id, s := range t.All() {
+		if (s.Owner == m.Node && s.OwnerInc < m.Inc) || t.FormerMirrorOf(id) == m.Node {
 			return true
 		}
 	}

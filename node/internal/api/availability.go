@@ -47,7 +47,7 @@ func unservedByOwner(t *ownership.Table, absent map[segue.NodeID]bool) map[strin
 	counts := map[string]int{}
 
 	for id, row := range t.All() {
-		state := stateOf(t, row)
+		state := stateOf(t, id)
 		if t.Isolated(id) == nil && (state == admin.ShardUnowned || state == admin.ShardWaiting) {
 			continue
 		}
@@ -86,11 +86,12 @@ func strandedShards(t *ownership.Table) []admin.Loss {
 	var list []admin.Loss
 
 	for id, s := range t.All() {
-		if !t.Awaited(s.Owner) || s.Mirror.Session != 0 {
+		holder, awaited := t.AwaitedFor(id)
+		if !awaited || s.Mirror.Session != 0 {
 			continue
 		}
 
-		l := admin.Loss{Shard: id, Node: t.Members[s.Owner].Name, Incarnation: s.OwnerInc, Stranded: true}
+		l := admin.Loss{Shard: id, Node: t.Members[holder].Name, Incarnation: s.OwnerInc, Stranded: true}
 		if q := t.Isolated(id); q != nil {
 			l.Shard, l.Processes = q.Home, []string{q.Process}
 		}

@@ -12,17 +12,18 @@ func (b *Backend) Owners() []admin.Owner {
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		for i := range t.Shards {
-			list = append(list, ownerOf(t, segue.ShardID(i), &t.Shards[i]))
+			list = append(list, ownerOf(t, segue.ShardID(i)))
 		}
 	})
 
 	return list
 }
 
-func ownerOf(t *ownership.Table, id segue.ShardID, s *ownership.Shard) admin.Owner {
+func ownerOf(t *ownership.Table, id segue.ShardID) admin.Owner {
+	s := t.At(id)
 	o := admin.Owner{
 		Shard: id, Owner: t.Members[s.Owner].Name, OwnerID: s.Owner, Release: t.Members[s.Owner].Release, Epoch: s.Epoch,
-		State: stateOf(t, s), Assigned: t.Members[s.Assigned].Name, Session: s.Session.ID,
+		State: stateOf(t, id), Assigned: t.Members[s.Assigned].Name, Session: s.Session.ID,
 		Mirror: t.Members[s.Mirror.Node].Name, AssignedMirror: t.Members[s.AssignedMirror].Name, Lost: s.Lost,
 	}
 
@@ -33,18 +34,20 @@ func ownerOf(t *ownership.Table, id segue.ShardID, s *ownership.Shard) admin.Own
 	return o
 }
 
-func stateOf(t *ownership.Table, s *ownership.Shard) admin.ShardState {
-	if s.Lost > 0 {
+func stateOf(t *ownership.Table, id segue.ShardID) admin.ShardState {
+	if t.At(id).Lost > 0 {
 		return admin.ShardLost
 	}
 
-	return placementOf(t, s)
+	return placementOf(t, id)
 }
 
 // placementOf returns the state of a shard regardless of its losses.
-func placementOf(t *ownership.Table, s *ownership.Shard) admin.ShardState {
-	switch {
-	case t.Awaited(s.Owner):
+func placementOf(t *ownership.Table, id segue.ShardID) admin.ShardState {
+	_, awaited := t.AwaitedFor(id)
+
+	switch s := t.At(id); {
+	case awaited:
 		return admin.ShardWaiting
 	case s.Owner.IsZero() || !t.Live(s.Owner, s.OwnerInc):
 		return admin.ShardUnowned
@@ -74,18 +77,17 @@ func (b *Backend) Place(addr segue.Address) (admin.Place, bool) {
 		}
 
 		home := segue.ShardOf(addr, uint32(len(t.Shards)))
-		row := t.Shards[home]
+		row := home
 
 		for id := range t.All() {
 			if q := t.Isolated(id); q != nil && q.Process == p.Process {
 				state := b.processOf(t, q)
-				row, p.Quarantine = q.Shard, &state
+				row, p.Quarantine = id, &state
 			}
 		}
 
-		p.Owner = ownerOf(t, home, &row)
-		row.Lost = 0 // the shard's losses need not include this process
-		p.State = stateOf(t, &row)
+		p.Owner = ownerOf(t, row)
+		p.Shard, p.State = home, placementOf(t, row) // the shard's losses need not include this process
 	})
 
 	return p, formed

@@ -155,9 +155,9 @@ func countShards(s *admin.Status, t *ownership.Table) {
 		row := &t.Shards[i]
 		s.Shards.Total++
 
-		switch stateOf(t, row) {
+		switch stateOf(t, segue.ShardID(i)) {
 		case admin.ShardLost:
-			countLost(s, placementOf(t, row))
+			countLost(s, placementOf(t, segue.ShardID(i)))
 		case admin.ShardUnowned:
 			s.Shards.Unowned++
 		case admin.ShardWaiting:

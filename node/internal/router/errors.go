@@ -71,8 +71,13 @@ func silent(err error) bool {
 func ownerAway(c *cluster.Cluster, shard segue.ShardID, owner segue.NodeID) (err error) {
 	c.Table(func(t *ownership.Table) {
 		why := "is unreachable; waiting for it to recover"
-		if t.Awaited(owner) {
+
+		switch holder, awaited := t.AwaitedFor(shard); {
+		case awaited && holder == owner:
 			why = "is stopped and the shard is reserved for it; " + ownership.AwaitAdvice(owner)
+		case awaited:
+			why = fmt.Sprintf("has no copy, and the shard is reserved for its stopped mirror %s; %s",
+				t.Members[holder].Name, ownership.AwaitAdvice(holder))
 		}
 
 		err = fmt.Errorf("shard %d: owner %s %s: %w", shard, t.Members[owner].Name, why, segue.ErrRetry)
