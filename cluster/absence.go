@@ -129,7 +129,7 @@ func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
 		}
 
 		c.absences.update(t, b.Node, func(a *absence) { a.checkpointed = true })
-		cmds := t.AbortHandoffs(b.Node)
+		cmds := succession.EndHandoffs(t, b.Node)
 
 		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
 		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
@@ -158,7 +158,7 @@ func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []owner
 			return err
 		}
 
-		if err := r.Err(); err != nil {
+		if err := r.Err(); err != nil && !notes.Carries(cmd) {
 			return fmt.Errorf("%s: %s: %w", cmd.Type(), err.Error(), segue.ErrRetry)
 		}
 	}

@@ -142,7 +142,7 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 			Orphaned: time.Since(o.since), ProfileFresh: o.renewals >= freshAfter,
 		}
 
-		if former.OwnerInc == s.OwnerInc {
+		if former.OwnerInc == s.OwnerInc && !former.Resumed {
 			known.FormerMirror, known.PartialMirror = former.Node, former.Partial
 		}
 

@@ -111,3 +111,57 @@ func (r *running) propose(t *testing.T, cmd ownership.Command) {
 		t.Fatalf("propose %s: %v", cmd.Type(), err)
 	}
 }
+
+// The leader must resume a dead source to abort its handoffs, which must not cost its other shards their former mirror.
+func TestFormerMirrorOutlastsTheAbortOfAHandoff(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		bed := simulated(t)
+		cfg := cluster.Config{Keys: keys(t), Shards: 2, FenceAfter: 6 * lease, DataDir: t.TempDir()}
+		leader := bed.found(t, cfg)
+		cfg.Join, cfg.Storage = []string{leader.GossipAddr()}, ownership.StorageLocal
+		cfg.Mirrored = func() []segue.ShardID { return []segue.ShardID{0} }
+		cfg.DataDir = t.TempDir()
+		owner := bed.start(t, cfg)
+		cfg.DataDir = t.TempDir()
+		mirror := bed.start(t, cfg)
+		poll(t, "both have a lease", func() bool { return owner.Leased() && mirror.Leased() && !leader.shards()[1].Owner.IsZero() })
+
+		var last segue.SessionID
+
+		open := func(id segue.ShardID, from, to *running, pair, commit bool) {
+			last++
+			leader.propose(t, ownership.Open{
+				Session: last, From: from.ID(), FromInc: from.Inc(), To: to.ID(), ToInc: to.Inc(), Pair: pair,
+				Shards: []ownership.ShardEpoch{{Shard: id, Epoch: leader.shards()[id].Epoch}},
+			})
+
+			if commit {
+				leader.propose(t, ownership.Commit{Session: last, Shards: []ownership.Tally{{Shard: id}}})
+			}
+		}
+
+		leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
+		open(0, leader, owner, false, true)
+		open(1, leader, owner, false, true)
+		leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
+		open(0, owner, mirror, true, true)
+		open(1, owner, leader, false, false)
+
+		owner.crash(t)
+		mirror.crash(t)
+		bed.start(t, cfg)
+
+		poll(t, "the owner is fenced", func() bool {
+			m, _ := leader.member(owner.ID())
+
+			return m.Fenced
+		})
+
+		leader.Table(func(table *ownership.Table) {
+			if former, outcome := table.FormerMirrorOf(0), table.Shards[1].LastOutcome; former != mirror.ID() || outcome != ownership.OutcomeAborted {
+				t.Errorf("the former mirror is %s and the handoff %s; want %s and an abort", former, outcome, mirror.ID())
+			}
+		})
+	})
+}

@@ -70,7 +70,8 @@ func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait er
 }
 
 // MirroredBy returns the former incarnation of this node that was still a shard's mirror when the given owner
-// stopped serving, and so has all its acknowledged writes, or 0. It may be called within [Cluster.Table].
+// stopped serving, and so has all its acknowledged writes, or 0. While that owner is live, the answer includes a
+// mirror whose proof is pending, so that it keeps its copy. It may be called within [Cluster.Table].
 func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue.Incarnation {
 	if former := c.machine.FormerMirror(shard); former.Node == c.id && former.OwnerInc == owner {
 		return former.Inc

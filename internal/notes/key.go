@@ -65,6 +65,20 @@ func (p PerHook[V]) WrittenBy(c ownership.RolloutAdvance) (admin.Hook, Key[V], b
 // PerIncarnation is a kind of note that each incarnation can have. It outlasts the incarnation.
 type PerIncarnation[V any] struct{ kind *kind[V] }
 
+// WrittenBy returns the incarnation whose note a command tries to write, or false for any other command.
+func (p PerIncarnation[V]) WrittenBy(cmd ownership.Command) (segue.Incarnation, bool) {
+	c, _ := cmd.(ownership.RolloutAdvance)
+
+	digits, matches := strings.CutPrefix(c.Request, p.prefix())
+	if !matches || !Carries(cmd) || c.Revision != ownership.ClusterNotes {
+		return 0, false
+	}
+
+	inc, err := strconv.ParseUint(digits, 10, 64)
+
+	return segue.Incarnation(inc), err == nil
+}
+
 func (p PerIncarnation[V]) prefix() string { return strings.TrimSuffix(p.kind.Key, "{inc}") }
 
 // Of returns the key of an incarnation's note.

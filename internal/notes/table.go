@@ -93,6 +93,11 @@ var (
 	Restoring = PerIncarnation[bool]{declare(
 		Spec{Key: "restoring/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
+	// Unserved states that a suspended incarnation got no lease after its last Resume, which only let the leader abort
+	// its handoffs. Its former mirrors therefore stay valid. Only the entry counts, not the stored note.
+	Unserved = PerIncarnation[Marker]{declare(
+		Spec{Key: "unserved/{inc}", Owner: "cluster", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("unserved"))}
+
 	// Overdue is true once a stopping node that still mirrors shards is close to its drain timeout. Their owners
 	// then stop waiting for turns, so as to replace the mirror before it exits.
 	Overdue = PerIncarnation[bool]{declare(

@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 // A FormerMirror is a mirror that was fenced or restarted after its owner had stopped serving. The
@@ -17,6 +18,10 @@ type FormerMirror struct {
 
 	// Partial is set once a quarantined process, which the mirror did not have, has rejoined the shard.
 	Partial bool `msgpack:"p,omitempty"`
+
+	// Resumed is set while the copy is unproven: the owner was resumed, but perhaps only to abort its handoffs.
+	// See [notes.Unserved]. Snapshots omit such a mirror, because older versions would take it for a valid one.
+	Resumed bool `msgpack:"-"`
 }
 
 // formerMirrors is derived from the log, and no command depends on it. A value is never modified.
@@ -36,16 +41,34 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		}
 	}
 
+	unserved, noted := notes.Unserved.WrittenBy(cmd)
+
 	relevant := []ownership.Type{ownership.TypeJoin, ownership.TypeFence, ownership.TypeResume, ownership.TypeOpen}
-	if len(rejoined) == 0 && !slices.Contains(relevant, cmd.Type()) {
+	if len(rejoined) == 0 && !noted && !slices.Contains(relevant, cmd.Type()) {
 		return
 	}
 
-	next := formerMirrors{}
-	maps.Copy(next, *m.mirrors.Load())
+	resume, resumed := cmd.(ownership.Resume)
+	resumed = resumed && r.Err() == nil
+	aborting := resumed && len(m.table.AbortHandoffs(resume.Node)) > 0
 
-	if resume, ok := cmd.(ownership.Resume); ok && r.Err() == nil {
-		maps.DeleteFunc(next, func(_ segue.ShardID, f FormerMirror) bool { return f.OwnerInc == resume.Inc })
+	next := formerMirrors{}
+
+	for id, f := range *m.mirrors.Load() {
+		switch s := m.table.At(id); {
+		case resumed && f.OwnerInc == resume.Inc:
+			if f.Resumed || !aborting {
+				continue
+			}
+
+			f.Resumed = true
+		case f.Resumed && !m.table.Live(s.Owner, f.OwnerInc):
+			continue
+		case f.OwnerInc == unserved && !m.table.Serves(s.Owner, f.OwnerInc):
+			f.Resumed = false
+		}
+
+		next[id] = f
 	}
 
 	for i := range r.Changes {
@@ -53,10 +76,10 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		was, s := c.Before.Mirror, &c.After
 
 		switch {
-		case s.Session.ID != 0: // the new session's target may overwrite the former mirror's stored copy
+		case cmd.Type() == ownership.TypeOpen: // the new session's target may overwrite the former mirror's stored copy
 			delete(next, c.Shard)
-		case was.Session == 0 || s.Mirror.Session != 0 || m.table.Serves(s.Owner, s.OwnerInc):
-		default:
+		case was.Session != 0 && s.Mirror.Session == 0 && !m.table.Serves(s.Owner, s.OwnerInc):
+			// A session that is open now leads to the mirror, which has stored each result before the owner got it.
 			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
 		}
 	}
@@ -76,11 +99,18 @@ func (m *Machine) setMirrors(all formerMirrors) {
 	m.mirrors.Store(&all)
 	m.table.FormerMirrors = nil
 
-	if len(all) > 0 {
-		m.table.FormerMirrors = make(map[segue.ShardID]ownership.FormerMirror, len(all))
-	}
+	for id, f := range all.proven() {
+		if m.table.FormerMirrors == nil {
+			m.table.FormerMirrors = map[segue.ShardID]ownership.FormerMirror{}
+		}
 
-	for id, f := range all {
 		m.table.FormerMirrors[id] = ownership.FormerMirror{Node: f.Node, OwnerInc: f.OwnerInc}
 	}
+}
+
+func (all formerMirrors) proven() formerMirrors {
+	proven := maps.Clone(all)
+	maps.DeleteFunc(proven, func(_ segue.ShardID, f FormerMirror) bool { return f.Resumed })
+
+	return proven
 }

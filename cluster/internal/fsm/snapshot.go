@@ -82,7 +82,7 @@ func (m *Machine) Snapshot() (io.WriterTo, error) {
 func (m *Machine) Image() Image {
 	i := Image{m.table.Clone(), Metadata{
 		Events: m.events.Past(), Usage: map[segue.ShardID]Usage{}, Gap: m.gap.Load(), Losses: m.losses.clone(),
-		Former: m.former, Mirrors: *m.mirrors.Load(), Lineage: maps.Clone(m.lineage),
+		Former: m.former, Mirrors: m.mirrors.Load().proven(), Lineage: maps.Clone(m.lineage),
 	}}
 
 	for shard := range m.table.All() {

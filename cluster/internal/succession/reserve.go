@@ -91,7 +91,7 @@ func unwitnessed(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 // After either, the target of an open session inherits its shards with only the processes that it
 // has received, although the source's disk or database has all of them.
 func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Command {
-	m, cmds := t.Members[node], t.AbortHandoffs(node)
+	m, cmds := t.Members[node], EndHandoffs(t, node)
 
 	switch {
 	case !known.Abandoned && (m.Storage() == ownership.StorageLocal || known.Checkpointed || known.Reserved):
@@ -108,6 +108,25 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 
 	if !slices.ContainsFunc(cmds, func(cmd ownership.Command) bool { return cmd.Type() == ownership.TypeAbort }) {
 		return nil
+	}
+
+	return cmds
+}
+
+// EndHandoffs is [ownership.Table.AbortHandoffs] for a member that gets no lease any more. The Resume among those
+// commands voids its former mirrors, so it is then suspended again, with the note that makes them valid.
+func EndHandoffs(t *ownership.Table, node segue.NodeID) []ownership.Command {
+	m, cmds := t.Members[node], t.AbortHandoffs(node)
+	if len(cmds) == 0 || !m.Suspended {
+		return cmds
+	}
+
+	for id, s := range t.All() {
+		if s.OwnerInc == m.Inc && !t.FormerMirrorOf(id).IsZero() {
+			note, _ := notes.Unserved.Of(m.Inc).Read(t).Commands(notes.Marker{}) // a marker always encodes
+
+			return slices.Concat(cmds, []ownership.Command{ownership.Suspend{Node: node, Inc: m.Inc}}, note)
+		}
 	}
 
 	return cmds
