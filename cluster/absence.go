@@ -137,7 +137,7 @@ func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
 		// all hosts may be stopping; the leader after their restart may run Segue 0.1.0, which would reassign the
 		// shards of a fenced node.
 		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
-		if m.Start == b.Start && (!votes || m.Suspended) && len(others) > 0 {
+		if m.Start == b.Start && (!votes || m.Suspended) && len(others) > 0 && !succession.OwnerInDoubt(t, c.evidence(t), b.Node, true) {
 			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
 		}
 
@@ -205,10 +205,12 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 		return nil
 	}
 
-	var displaced bool
+	var displaced, early bool
 
 	c.machine.View(func(t *ownership.Table) {
-		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, c.evidence(t), holder.Node)
+		ev := c.evidence(t)
+		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, ev, holder.Node)
+		early = succession.OwnerInDoubt(t, ev, holder.Node, ev.Members[holder.Node].Checkpointed)
 	})
 
 	// An address can be reused while its former user still runs, with the lease of a former leader.
@@ -216,6 +218,10 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 
 	if !displaced && !c.rejoins(&holder) {
 		return nil
+	}
+
+	if early {
+		return fmt.Errorf("checking whether the owners that %s mirrored are running: %w", holder.Name, segue.ErrRetry)
 	}
 
 	if !holder.Draining && !c.absences.of(&holder).checkpointed { // it has crashed

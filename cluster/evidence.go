@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
@@ -14,6 +15,9 @@ import (
 // the mirror's profile is known to be newer than the fence. A node reports its profile before each renewal, but
 // the first renewal may have begun before the fence.
 const freshAfter = 2
+
+// lapsedAfter is the silence after which a member has missed a renewal.
+const lapsedAfter = 2 * lease.RenewEvery
 
 // An orphanWatch is what a leader has observed of a shard since its owner stopped serving.
 type orphanWatch struct {
@@ -178,6 +182,7 @@ func (c *Cluster) evidenceOf(m *ownership.Member) succession.Member {
 		Remembered: c.remembered.Members[m.Node].Inc == m.Inc,
 	}
 
+	known.Lapsed = !c.leases.RenewedSince(m, c.cfg.Clock()-int64(lapsedAfter))
 	known.Crashed = c.leases.Dead(m)
 	known.Abandoned = known.Abandoned || c.leases.Evicted(m) // the eviction is recorded first
 	known.Offer, known.Heard = c.leases.reports.offer(m)

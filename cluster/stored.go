@@ -54,10 +54,10 @@ func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait er
 
 	err := c.enact(ctx, func(t *ownership.Table) (cmds []ownership.Command) {
 		for _, owner := range succession.MirroredOwners(t, req.Node, c.absences.of(&former).checkpointed) {
-			switch {
-			case c.leases.RenewedSince(&owner, asked):
+			switch known := c.evidenceOf(&owner); {
+			case c.leases.RenewedSince(&owner, asked) && !known.Withdrawn:
 			case c.rejoins(&owner):
-				cmds = append(cmds, suspension(t, &owner, succession.Aborts(t, owner.Node, new(c.evidenceOf(&owner))))...)
+				cmds = append(cmds, succession.Suspension(t, &owner, succession.Aborts(t, owner.Node, &known))...)
 			default:
 				wait = fmt.Errorf("checking whether %s, whose shards this node mirrored, is running: %w", owner.Name, segue.ErrRetry)
 			}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -18,7 +19,7 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 		switch {
 		case m.Fenced || !m.Hosting:
 		case w.c.profiles.of(&m).Withdrawn && (m.Suspended || partnered(t, id)):
-			cmds = append(cmds, suspendWithdrawn(t, &m)...)
+			cmds = append(cmds, succession.SuspendWithdrawn(t, &m)...)
 		case m.Suspended: // may be this node, suspended by a former leader
 			if w.c.leases.Readmit(&m, w.c.leases.now()) {
 				cmds = append(cmds, readmit(t, &m))

@@ -7,7 +7,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/placement"
 )
 
 const (
@@ -53,33 +52,6 @@ func partnered(t *ownership.Table, node segue.NodeID) bool {
 	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
 		return s.Mirror.Session != 0 && (s.Owner == node || s.Mirror.Node == node)
 	})
-}
-
-// suspension returns the commands that suspend a member which no longer serves, after the given aborts of its sessions.
-func suspension(t *ownership.Table, m *ownership.Member, aborts []ownership.Command) []ownership.Command {
-	if t.Level < ownership.LevelSuspend {
-		if t.Behind(ownership.LevelSuspend) != "" {
-			return nil
-		}
-
-		aborts = append(aborts, ownership.SetLevel{Level: ownership.LevelSuspend})
-	}
-
-	return append(aborts, ownership.Suspend{Node: m.Node, Inc: m.Inc})
-}
-
-// suspendWithdrawn returns the commands for a member that has called [Cluster.Withdraw]. It is never resumed.
-func suspendWithdrawn(t *ownership.Table, m *ownership.Member) []ownership.Command {
-	if m.Suspended {
-		return nil
-	}
-
-	// If all hosts stop, no target takes over. A later abort would need a Resume, which voids the former mirrors.
-	if len(placement.Eligible(t, placement.Any)) == 0 {
-		return suspension(t, m, t.AbortHandoffs(m.Node))
-	}
-
-	return suspension(t, m, nil)
 }
 
 // gathering reports whether a drain began so recently that it may be the first of a stop of all nodes. Moving its

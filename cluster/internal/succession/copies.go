@@ -34,7 +34,7 @@ func (d *decider) ownerCopy(o *orphan) prospect {
 		return absent
 	}
 
-	return offers(&m, slices.Contains(known.Offer.Shards, o.id))
+	return offers(&m, &known, slices.Contains(known.Offer.Shards, o.id))
 }
 
 // mirrorCopy returns the prospect of the node that was the shard's mirror before it restarted.
@@ -59,7 +59,7 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 
 	_, described := known.Offer.Standings[o.id]
 
-	return offers(&m, described || slices.Contains(known.Offer.Shards, o.id))
+	return offers(&m, &known, described || slices.Contains(known.Offer.Shards, o.id))
 }
 
 // standings returns how the owner's node and the former mirror describe their copies.
@@ -92,11 +92,11 @@ func (d *decider) admitsMirror(o *orphan, own prospect) bool {
 	return coverage.Admit(coverage.Log{Awaited: own != absent}, &stated, coverage.Found{}).Outcome != coverage.Wait
 }
 
-func offers(m *ownership.Member, listed bool) prospect {
+func offers(m *ownership.Member, known *Member, listed bool) prospect {
 	switch {
 	case !listed:
 		return absent
-	case m.Draining || !m.Hosting:
+	case m.Draining || !m.Hosting || known.mayHaveEnded():
 		return announced
 	}
 

@@ -16,8 +16,8 @@ const recoverAfter = 200 * time.Millisecond
 
 // A Decision is the next step for all absent owners.
 type Decision struct {
-	// Fences are the commands that fence the members whose evidence has Expired set. They must be applied in
-	// order, and before any Transfers.
+	// Fences are the commands that fence the members whose evidence has Expired set, or suspend those whose fence must
+	// wait. They must be applied in order, and before any Transfers.
 	Fences []ownership.Command
 	// Reserved lists those of the expired members whose shards will wait for them.
 	Reserved []segue.NodeID
@@ -83,6 +83,14 @@ func (d *decider) fence(node segue.NodeID, reason string) {
 		return
 	}
 
+	if m := d.t.Members[node]; OwnerInDoubt(d.t, d.ev, node, true) {
+		if !m.Suspended { // its own mirrored shards need not wait, and neither does a node for which it is that owner
+			d.Fences = append(d.Fences, Suspension(d.t, &m, nil)...)
+		}
+
+		return
+	}
+
 	// Await returns a Drain and then a Fence, which together mark the node as awaited. Take only the first
 	// outstanding command, because a Fence without the Drain would release the node's shards.
 	d.Fences = append(d.Fences, d.t.Await(node, reason)[0])
@@ -103,7 +111,8 @@ func (d *decider) succeed(o *orphan) {
 	case !recoverable || !d.ev.Members[heir].Leased:
 		// Wait. The heir must hold a lease, because after a stop of all nodes the log names heirs that no longer
 		// run.
-	case d.ev.Members[heir].Withdrawn:
+	case new(d.ev.Members[heir]).mayHaveEnded():
+		// Wait. After a takeover, the owner's copy could no longer be proved current.
 	case !ended && d.ev.Members[o.Owner].Withdrawn && len(placement.Eligible(d.t, placement.Any)) == 0:
 		// Wait. The heir is stopping too, and a takeover would end the mirror and leave one copy.
 	case d.storeHasMore(o, heir):

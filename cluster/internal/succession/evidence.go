@@ -26,6 +26,8 @@ type Member struct {
 	Expired string
 	// Leased is set while the member holds a lease, and Heard if this leader has ever granted it one.
 	Leased, Heard bool
+	// Lapsed is set if the member has missed a renewal. It may be dead, although its lease has not expired.
+	Lapsed bool
 	// Offer is the offer that the member sent with its last lease renewal.
 	Offer Offer
 
@@ -45,6 +47,9 @@ type Member struct {
 	// Remembered is set if the incarnation was already a member when the leader's node started.
 	Remembered bool
 }
+
+// mayHaveEnded reports whether the member may never serve again, although the table does not show that yet.
+func (m *Member) mayHaveEnded() bool { return m.Lapsed || m.Withdrawn || m.Crashed || m.Expired != "" }
 
 // An Offer lists the shards that a restarted node can resume from its disk.
 type Offer struct {

@@ -152,28 +152,3 @@ func databaseReturns(t *ownership.Table, owner segue.NodeID, known *Member) bool
 
 	return !known.Abandoned || len(others) > 0
 }
-
-// MirroredOwners returns the serving owners whose shards a member has on its own disk, in an embedded store or a checkpoint.
-// The member's next Join ends those mirrors, and must wait until each owner is either known to run or suspended.
-// If an owner is dead, its Suspend then precedes the Join in the log. That order proves that the owner
-// acknowledged no write without the mirror, so the shard can resume from the mirror's disk.
-func MirroredOwners(t *ownership.Table, mirror segue.NodeID, checkpointed bool) []ownership.Member {
-	var owners []ownership.Member
-
-	storage := ownership.StorageOf(t.Members[mirror].Start)
-	if storage != ownership.StorageLocal && !checkpointed {
-		return nil
-	}
-
-	for _, s := range t.All() {
-		if s.Mirror.Session == 0 || s.Mirror.Node != mirror || !t.Serves(s.Owner, s.OwnerInc) {
-			continue
-		}
-
-		if owner := t.Members[s.Owner]; owner.Storage() == storage && !slices.Contains(owners, owner) {
-			owners = append(owners, owner)
-		}
-	}
-
-	return owners
-}
