@@ -41,11 +41,17 @@ func (d *Dir) Standings() map[segue.ShardID]coverage.Standing {
 	standings := make(map[segue.ShardID]coverage.Standing, len(pending))
 
 	for s := range maps.Values(pending) {
-		whole := s.Whole()
-		standings[s.ID] = coverage.Standing{Position: s.Stated().Position, Final: whole, Doubtful: !whole}
+		standings[s.ID] = s.Standing()
 	}
 
 	return standings
+}
+
+// Standing describes the shard for the leader.
+func (s *Shard) Standing() coverage.Standing {
+	whole := s.Whole()
+
+	return coverage.Standing{Position: s.Stated().Position, Final: whole, Doubtful: !whole, Lacking: !whole}
 }
 
 // Complete reports whether the shard has as many processes as its census.

@@ -10,6 +10,9 @@ type Standing struct {
 
 	// Doubtful is set if the copy may lack acknowledged writes, so that serving it records a loss.
 	Doubtful bool `msgpack:"d,omitempty"`
+
+	// Lacking is set in addition if the copy is known to lack some, as a disk does that was restored from a snapshot.
+	Lacking bool `msgpack:"l,omitempty"`
 }
 
 // Better reports whether the copy s must be preferred to t.

@@ -75,11 +75,15 @@ func (d *decider) mirrorIsBetter(o *orphan) bool {
 	return described && !o.known.PartialMirror && mirrored.Better(own)
 }
 
-// mayBeOutdone reports whether the owner's offer waits for that of a former mirror which has just restarted.
-func (d *decider) mayBeOutdone(o *orphan) bool {
+// mayBeOutdone reports whether the owner's offer waits for that of a former mirror with the given prospect. A copy that
+// lacks writes waits as long as the mirror may return. Any other waits only for a mirror that has just restarted.
+func (d *decider) mayBeOutdone(o *orphan, mirrored prospect) bool {
 	own, _ := d.standings(o)
+	if own.Lacking && !o.known.PartialMirror {
+		return mirrored == announced || mirrored == awaited
+	}
 
-	return !own.Final && o.known.Orphaned < d.ev.ReleaseWait
+	return mirrored == announced && !own.Final && o.known.Orphaned < d.ev.ReleaseWait
 }
 
 // admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's.

@@ -143,7 +143,7 @@ func (d *decider) reassign(o *orphan) {
 	own, mirrored := d.ownerCopy(o), d.mirrorCopy(o)
 
 	switch {
-	case own == offered && mirrored == announced && d.mayBeOutdone(o):
+	case own == offered && d.mayBeOutdone(o, mirrored):
 	case own == offered && (mirrored != offered || !d.mirrorIsBetter(o)):
 		d.give(o, o.Owner, 0)
 	case own == announced:

@@ -86,7 +86,8 @@ func (w *Writer) assess(ctx context.Context, t *ownership.Table) error {
 			return err
 		}
 
-		w.former.standings[id] = coverage.Standing{Position: position, Doubtful: unsynced || !intact || w.Policy.HasVolatile()}
+		doubtful := unsynced || !intact || w.Policy.HasVolatile()
+		w.former.standings[id] = coverage.Standing{Position: position, Doubtful: doubtful, Lacking: !intact}
 	}
 
 	return nil
