@@ -3,10 +3,14 @@
 package admission_test
 
 import (
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -102,5 +106,103 @@ func TestStuckQueryDoesNotCostItsProcess(t *testing.T) {
 		s.t.Log("the host exits with", s.Stop(n))
 		s.wantLost(s.start("host", "1.0.0"))
 		s.Advance(time.Minute)
+	})
+}
+
+// mirrorOnly returns the owner of all shards, and their mirror, which owns none.
+func (s *site) mirrorOnly() (owner, mirror *testcluster.Node) {
+	s.mirrored = true
+	mirror = s.populate(s.start("old", "1.0.0"))
+	owner = s.start("new", "2.0.0")
+	s.rollOut("2.0.0")
+	s.Await("all shards are mirrored", func() bool { return s.status().Shards.Mirrored == shards })
+
+	return owner, mirror
+}
+
+// awaitOnlyTheMirror kills both hosts, and gives up the owner.
+func (s *site) awaitOnlyTheMirror() (mirror *testcluster.Node) {
+	owner, mirror := s.mirrorOnly()
+	s.Kill(owner, mirror)
+	s.Advance(3 * time.Minute)
+	s.forceLeave(owner)
+
+	name, status := mirror.Name().String(), s.status()
+	named := slices.ContainsFunc(status.Reasons, func(reason string) bool {
+		return strings.HasPrefix(reason, name) && strings.Contains(reason, "segue force-leave")
+	})
+
+	if !named || status.Shards.Waiting != shards {
+		s.t.Errorf("%d shards wait because of %q; want all, for %s", status.Shards.Waiting, status.Reasons, name)
+	}
+
+	for _, l := range s.losses() {
+		if !l.Stranded || l.Node != name {
+			s.t.Errorf("the losses list %+v; want only shards that wait for %s", l, name)
+		}
+	}
+
+	return mirror
+}
+
+func (s *site) forceLeave(n *testcluster.Node) {
+	_, err := s.keeper.Admin().ForceLeave(s.t.Context(), n.Name().String())
+	s.check(err)
+	s.Advance(5 * time.Second)
+}
+
+func TestFormerMirrorWithoutShardsIsAwaited(t *testing.T) {
+	simulate(t, durable, func(s *site) {
+		s.awaitOnlyTheMirror()
+
+		spare := s.start("spare", "2.0.0")
+		if _, err := s.call(spare, special, deposit{}); err == nil || !strings.Contains(err.Error(), "reserved for its stopped mirror") {
+			s.t.Errorf("a call fails with %v, want the mirror to be named", err)
+		}
+
+		s.wantLost(s.start("old", "2.0.0"))
+	})
+}
+
+func TestAwaitedMirrorCanBeForcedToLeave(t *testing.T) {
+	simulate(t, durable, func(s *site) {
+		s.forceLeave(s.awaitOnlyTheMirror())
+
+		if lost := s.refused(s.start("spare", "2.0.0")); len(lost) != accounts {
+			s.t.Errorf("%q are refused, want all accounts", lost)
+		}
+	})
+}
+
+func TestNodeIsAwaitedAfterACrashInItsRestore(t *testing.T) {
+	simulate(t, node.Config{Checkpoint: true}, func(s *site) {
+		first := s.populate(s.start("host", "1.0.0"))
+		s.MustStop(first)
+
+		epochs := func() (list []segue.Epoch) {
+			owners, err := s.keeper.Admin().Owners(s.t.Context(), admin.OwnerFilter{})
+			s.check(err)
+
+			for i := range owners {
+				list = append(list, owners[i].Epoch)
+			}
+
+			return list
+		}
+
+		before, second := epochs(), s.launch("host", "1.0.0")
+		for slices.Min(epochs()) <= slices.Max(before) {
+			s.Advance(100 * time.Microsecond)
+		}
+
+		s.Kill(second)
+
+		if attempts, _ := filepath.Glob(s.Dir(s.root+"/host") + "/checkpoint.restoring-*"); len(attempts) == 0 {
+			s.t.Fatal("the restore had ended before the crash")
+		}
+
+		s.start("spare", "1.0.0")
+		s.Advance(3 * time.Minute)
+		s.wantLost(s.start("host", "1.0.0"))
 	})
 }

@@ -92,6 +92,13 @@ func (s *site) startKeeper() {
 }
 
 func (s *site) start(name, release string) *testcluster.Node {
+	n := s.launch(name, release)
+	s.Advance(10 * time.Second)
+
+	return n
+}
+
+func (s *site) launch(name, release string) *testcluster.Node {
 	wider := schema.Lens(1, "Balances may be large.", schema.Widen[int32, int64]("Balance"))
 	narrower := schema.Lens(2, "Balances are small again.", schema.Narrow[int64, int32]("Balance"))
 
@@ -110,10 +117,7 @@ func (s *site) start(name, release string) *testcluster.Node {
 		cfg.Store = s.disk.Open()
 	}
 
-	n := s.Launch(cfg)
-	s.Advance(10 * time.Second)
-
-	return n
+	return s.Launch(cfg)
 }
 
 func (s *site) check(err error) {

@@ -124,6 +124,8 @@ func TestUnannouncedCheckpoints(t *testing.T) {
 		"ended while all were down":   {owner: succession.Member{Remembered: true}, want: true},
 		"ended while another one ran": {owner: succession.Member{Remembered: true}, other: succession.Member{Remembered: true, Leased: true}},
 		"heard by this leader":        {owner: succession.Member{Remembered: true, Heard: true}},
+		"withdrew":                    {owner: succession.Member{Heard: true, Withdrawn: true}, want: true},
+		"withdrew, and saved nothing": {owner: succession.Member{Heard: true, Withdrawn: true, Crashed: true}},
 		"confirmed dead":              {owner: succession.Member{Remembered: true, Crashed: true}},
 	} {
 		ev := &succession.Evidence{Members: map[segue.NodeID]succession.Member{owner: c.owner, spare: c.other}}

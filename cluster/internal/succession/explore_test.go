@@ -9,6 +9,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 // The nodes. The owner stops at the beginning. The spare one never does, has no copy, and wins ties.
@@ -24,11 +26,15 @@ const (
 type setup struct {
 	storage, partnerStorage, spareStorage ownership.Storage
 
-	role       string // of the partner: "", "target", "pairing" or "mirror"
+	role       string // of the partner: "", "target", "pairing", "mirror" or "swap", as both a mirror and a target
 	checkpoint bool   // the owner has no store, but writes a checkpoint
+	saves      bool   // so does the partner
+	outdated   bool   // the owner's store is restored from a snapshot
 	unused     bool
 	oldLeader  bool // fences and admits without aborting sessions first
 }
+
+func (s setup) mirrors() bool { return s.role == "mirror" || s.role == "swap" }
 
 func setups() []setup {
 	const none, local, shared = ownership.StorageNone, ownership.StorageLocal, ownership.StorageShared
@@ -36,6 +42,10 @@ func setups() []setup {
 	list := []setup{
 		{unused: true, checkpoint: true},
 		{storage: local, spareStorage: local, unused: true},
+		{storage: local, partnerStorage: local, role: "swap"},
+		{storage: local, partnerStorage: local, role: "mirror", outdated: true},
+		{role: "mirror", saves: true},
+		{role: "swap", saves: true, checkpoint: true},
 	}
 
 	for _, s := range []setup{
@@ -65,6 +75,7 @@ type machine struct {
 	running  bool
 	restarts int
 	wiped    bool // it has lost what it stored
+	givenUp  bool // an operator has abandoned it, under any leader
 
 	expired, heard, surveyed          bool
 	checkpointed, reserved, abandoned bool
@@ -74,7 +85,6 @@ type machine struct {
 type facts struct {
 	owner, partner machine
 
-	givenUp      bool // an operator has abandoned the owner, under any leader
 	formerMirror bool
 	waited       bool
 }
@@ -98,15 +108,23 @@ func newWorld(s setup) *world {
 	w.apply(ownership.SetLevel{Level: ownership.LevelSuspend})
 	w.apply(ownership.Place{Shards: []segue.ShardID{0}, Node: owner, Inc: w.first})
 
-	if s.role != "" {
+	open := func(id segue.SessionID, pair bool) {
 		w.apply(ownership.Open{
-			Session: 1, From: owner, FromInc: w.first, To: partner, ToInc: w.inc(partner), Pair: s.role != "target",
+			Session: id, From: owner, FromInc: w.first, To: partner, ToInc: w.inc(partner), Pair: pair,
 			Shards: []ownership.ShardEpoch{{Epoch: w.shard().Epoch}},
 		})
 	}
 
-	if s.role == "mirror" {
+	if s.role != "" {
+		open(1, s.role != "target")
+	}
+
+	if s.mirrors() {
 		w.apply(ownership.Commit{Session: 1, Shards: []ownership.Tally{{}}})
+	}
+
+	if s.role == "swap" {
+		open(2, false)
 	}
 
 	return w
@@ -135,12 +153,23 @@ func (w *world) apply(cmd ownership.Command) {
 	mirrored := w.table.Formed() && w.shard().Mirror.Session != 0
 	w.table = w.table.Clone() // other worlds share it
 
-	if r := w.table.Apply(w.table.Index+1, cmd); r.Err() != nil {
+	if r := w.table.Apply(w.table.Index+1, cmd); r.Err() != nil && !notes.Carries(cmd) {
 		w.violation = fmt.Sprintf("%+v was refused: %v", cmd, r.Err())
 	}
 
-	if mirrored && w.shard().Mirror.Session == 0 && w.storage == ownership.StorageLocal {
+	// The state machine's own tests cover this rule.
+	_, unserved := notes.Unserved.WrittenBy(cmd)
+
+	switch {
+	case mirrored && w.shard().Mirror.Session == 0, unserved:
 		w.formerMirror = !w.table.Serves(owner, w.first)
+	case cmd.Type() == ownership.TypeResume:
+		w.formerMirror = false
+	}
+
+	w.table.FormerMirrors = nil
+	if w.formerMirror {
+		w.table.FormerMirrors = map[segue.ShardID]ownership.FormerMirror{0: {Node: partner, OwnerInc: w.first}}
 	}
 }
 
@@ -159,8 +188,26 @@ func (w *world) ownerHasCopy() bool {
 	return !w.owner.wiped && (w.storage != ownership.StorageNone || w.checkpoint)
 }
 
+// partnerHasCopy reports whether the partner has saved a mirror's copy. The owner has written nothing since.
 func (w *world) partnerHasCopy() bool {
-	return w.formerMirror && w.partnerStorage == ownership.StorageLocal && !w.partner.wiped
+	stored := w.storage == ownership.StorageLocal && w.partnerStorage == ownership.StorageLocal
+
+	return w.mirrors() && (stored || w.saves) && !w.partner.wiped
+}
+
+// checkpointed reports whether the newest incarnation of a node has stopped with a checkpoint.
+func (w *world) checkpointed(node segue.NodeID) bool {
+	return w.machine(node).restarts == 0 && ((node == owner && w.checkpoint) || (node == partner && w.saves))
+}
+
+// standing describes the copy of a restarted node.
+func (w *world) standing(node segue.NodeID) map[segue.ShardID]coverage.Standing {
+	standing := coverage.Standing{Position: coverage.Position{Epoch: 1, Writes: 2}, Final: w.storage == ownership.StorageNone}
+	if node == owner && w.outdated {
+		standing = coverage.Standing{Position: coverage.Position{Epoch: 1, Writes: 1}, Doubtful: true, Lacking: true}
+	}
+
+	return map[segue.ShardID]coverage.Standing{0: standing}
 }
 
 func (w *world) evidence() *succession.Evidence {
@@ -186,6 +233,7 @@ func (w *world) evidence() *succession.Evidence {
 		m := w.machine(node)
 		known := succession.Member{
 			Leased: m.running && m.heard, Heard: m.heard, Checkpointed: m.checkpointed, Reserved: m.reserved, Abandoned: m.abandoned,
+			Lapsed: !m.running || !m.heard,
 		}
 
 		switch {
@@ -193,9 +241,9 @@ func (w *world) evidence() *succession.Evidence {
 		case !m.surveyed:
 			known.Offer.Inc = succession.Unknown
 		case node == owner && w.ownerHasCopy():
-			known.Offer = succession.Offer{Inc: w.first, Shards: []segue.ShardID{0}}
-		case node == partner && w.partnerHasCopy() && m.restarts > 0:
-			known.Offer.Shards = []segue.ShardID{0}
+			known.Offer = succession.Offer{Inc: w.first, Shards: []segue.ShardID{0}, Standings: w.standing(node)}
+		case node == partner && w.partnerHasCopy() && w.formerMirror && m.restarts > 0:
+			known.Offer.Standings = w.standing(node)
 		}
 
 		if m.expired {
@@ -227,6 +275,10 @@ func (w *world) decide() {
 		w.check(cmd.To, w.shard().Mirror.Session != 0, cmd.Known)
 	case ownership.Reassign:
 		w.check(cmd.To, (cmd.To == owner && w.ownerHasCopy()) || (cmd.To == partner && w.partnerHasCopy()), cmd.Lost)
+
+		if cmd.To == owner && w.outdated && w.partnerHasCopy() && !w.partner.givenUp {
+			w.violation = "an outdated copy was preferred to that of the former mirror"
+		}
 	}
 
 	w.apply(cmds[0])
@@ -242,9 +294,9 @@ func (w *world) check(to segue.NodeID, complete bool, count uint64) {
 
 	switch {
 	case complete || shares(to) || w.unused:
-	case w.ownerHasCopy() && !w.givenUp:
+	case w.ownerHasCopy() && !w.owner.givenUp:
 		w.violation = "the shard lost state although its owner may return with it"
-	case w.partnerHasCopy() && !w.table.Members[partner].Fenced:
+	case w.partnerHasCopy() && !w.partner.givenUp:
 		w.violation = "the shard lost state although its former mirror has it"
 	case shares(partner) || shares(spare):
 		w.violation = "the shard lost state although a node can read it from the database"
@@ -260,10 +312,15 @@ func (w *world) restart(node segue.NodeID, wiped bool) {
 	}
 
 	wiped = wiped && (node == partner || w.ownerHasCopy())
-	m.checkpointed = m.checkpointed || (node == owner && w.checkpoint && m.restarts == 0 && !wiped)
+	m.checkpointed = m.checkpointed || (w.checkpointed(node) && !wiped)
+
+	for _, absent := range succession.MirroredOwners(w.table, node, m.checkpointed) {
+		w.apply(ownership.Suspend{Node: absent.Node, Inc: absent.Inc})
+	}
+
 	w.end(node)
 	w.join(node, ownership.StorageOf(w.table.Members[node].Start))
-	*m = machine{running: true, restarts: m.restarts + 1, wiped: m.wiped || wiped}
+	*m = machine{running: true, restarts: m.restarts + 1, wiped: m.wiped || wiped, givenUp: m.givenUp}
 }
 
 // hear renews a lease. The second renewal after a start has the node's offer.
@@ -276,21 +333,22 @@ func (w *world) hear(node segue.NodeID) {
 func (w *world) expire(node segue.NodeID) {
 	if m := w.machine(node); !m.running {
 		m.expired = true
-		m.checkpointed = node == owner && w.checkpoint && m.restarts == 0 // gossip has relayed it by then
+		m.checkpointed = w.checkpointed(node) // gossip has relayed it by then
 	}
 }
 
-func (w *world) abandon() {
-	if w.owner.running {
+func (w *world) abandon(node segue.NodeID) {
+	m := w.machine(node)
+	if m.running {
 		return
 	}
 
-	w.owner.expired = true
-	w.owner.abandoned = true
-	w.givenUp = true
+	m.expired = true
+	m.abandoned = true
+	m.givenUp = true
 
-	if w.table.Awaited(owner) {
-		w.apply(w.table.Abandon(owner, "")[0])
+	if w.table.Awaited(node) {
+		w.apply(w.table.Abandon(node, "")[0])
 	}
 }
 
@@ -302,7 +360,7 @@ type event struct {
 func events(s setup) []event {
 	list := []event{
 		{"decide", (*world).decide},
-		{"force-leave", (*world).abandon},
+		{"the owner is forced to leave", func(w *world) { w.abandon(owner) }},
 		{"time passes", func(w *world) { w.waited = true }},
 		{"suspend", func(w *world) {
 			if w.table.Serves(owner, w.first) {
@@ -311,11 +369,15 @@ func events(s setup) []event {
 		}},
 		{"new leader", func(w *world) {
 			for _, m := range []*machine{&w.owner, &w.partner} {
-				*m = machine{running: m.running, restarts: m.restarts, wiped: m.wiped}
+				*m = machine{running: m.running, restarts: m.restarts, wiped: m.wiped, givenUp: m.givenUp}
 			}
 
 			w.waited = false
 		}},
+	}
+
+	if s.saves && !s.checkpoint {
+		list = append(list, event{"the partner is forced to leave", func(w *world) { w.abandon(partner) }})
 	}
 
 	for _, node := range []segue.NodeID{owner, partner} {
@@ -336,7 +398,7 @@ func events(s setup) []event {
 			event{name + " expires", func(w *world) { w.expire(node) }},
 			event{name + " restarts", func(w *world) { w.restart(node, false) }},
 			event{name + " restarts empty", func(w *world) {
-				if (node == owner && s.storage != ownership.StorageShared) || s.partnerStorage == ownership.StorageLocal {
+				if (node == owner && s.storage != ownership.StorageShared) || s.partnerStorage == ownership.StorageLocal || s.saves {
 					w.restart(node, true)
 				}
 			}},
@@ -374,7 +436,7 @@ func (w *world) clone() *world {
 // recovers reports whether the shard gets an owner once the nodes are back. A session that was
 // not aborted, by a leader of an older version or after force-leave, ends when its target restarts.
 func (w *world) recovers() bool {
-	w.partner.running = w.partner.running && !w.oldLeader && !w.givenUp
+	w.partner.running = w.partner.running && !w.oldLeader && !w.owner.givenUp
 	w.waited = true
 
 	for _, node := range []segue.NodeID{owner, partner} {
