@@ -212,3 +212,17 @@ func TestRestoreIsNotedForLaterLeaders(t *testing.T) {
 		}
 	}
 }
+
+// The target's checkpoint is current only if the log makes it the owner.
+func TestStoppingTargetInheritsFromASourceWithoutACopy(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(setup{role: "target"})
+	w.apply(ownership.Fence{Node: owner, Inc: w.first})
+	w.waited = true
+
+	ev := w.evidence()
+	ev.Members[partner] = succession.Member{Leased: true, Heard: true, Withdrawn: true}
+	wantTransfers(t, "it has withdrawn", w.table, ev,
+		ownership.Recover{Shard: ownership.ShardEpoch{Epoch: w.shard().Epoch}, To: partner, ToInc: w.inc(partner), Known: processes})
+}

@@ -111,7 +111,7 @@ func (d *decider) succeed(o *orphan) {
 	case !recoverable || !d.ev.Members[heir].Leased:
 		// Wait. The heir must hold a lease, because after a stop of all nodes the log names heirs that no longer
 		// run.
-	case new(d.ev.Members[heir]).mayHaveEnded():
+	case new(d.ev.Members[heir]).mayHaveEnded() && (!ended || d.ownerCopy(o) != absent):
 		// Wait. After a takeover, the owner's copy could no longer be proved current.
 	case !ended && d.ev.Members[o.Owner].Withdrawn && len(placement.Eligible(d.t, placement.Any)) == 0:
 		// Wait. The heir is stopping too, and a takeover would end the mirror and leave one copy.
