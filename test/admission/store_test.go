@@ -140,3 +140,26 @@ func TestLossOutlastsAMove(t *testing.T) {
 		s.accept(next, all...)
 	})
 }
+
+// The lost process returns to the node that has stored it, before or after its shard.
+func TestQuarantinedProcessIsRetainedBeforeItIsReplaced(t *testing.T) {
+	simulate(t, durable, func(s *site) {
+		holder := s.populate(s.start("old", "2.0.0"))
+		s.deposit(holder, special, tooLarge)
+		other := s.start("new", "3.0.0")
+		s.rollOut("3.0.0")
+		s.awaitQuarantine()
+		s.Kill(holder)
+		s.Advance(time.Minute)
+		s.forceLeave(holder)
+
+		holder = s.start("old", "2.0.0")
+		s.MustStop(other)
+		s.wantLost(holder, special)
+
+		all, err := s.keeper.Admin().Copies(s.t.Context())
+		if err != nil || len(all.Copies) != 1 || !slices.Contains(all.Copies[0].Shards, shardOf(special)) {
+			s.t.Errorf("Copies() = %+v, %v; want one of the quarantined process", all, err)
+		}
+	})
+}

@@ -155,7 +155,7 @@ func (r *Replica) clearCopy(proof disposal.Proof) {
 	case !r.cfg.Apart:
 		r.write(Write{Op: WriteClear, Keep: r.apartProcesses(), Removes: uint32(Entries(r)), Proof: proof})
 	case addr != (segue.Address{}):
-		r.write(Write{Op: WriteDelete, Process: addr, Trim: true})
+		r.write(Write{Op: WriteDelete, Process: addr, Trim: true, Discards: true, Proof: proof})
 	}
 }
 

@@ -119,7 +119,10 @@ type Write struct {
 	// Reload is set on the [WriteLoad] of a process that this node owns and has written, to restore it after a
 	// panic. The store is neither cleared nor checked for a rewind, and From is not set. Ver is the version before the panic.
 	Reload bool
-	// Proof permits a [WriteClear] or [WriteLoad] to delete the stored copy. Without it, the journal must obtain one.
+	// Discards is set on the [WriteDelete] of a quarantined process that has not ended, whose copy is only given up.
+	Discards bool
+	// Proof permits such a delete, a [WriteClear] or a [WriteLoad] to delete the stored copy. Without it, the journal
+	// must obtain one.
 	Proof disposal.Proof
 	// Removes is about how many processes a [WriteClear] deletes.
 	Removes uint32

@@ -25,7 +25,11 @@ const maxRetainedPerSweep = 8
 
 // clears reports whether a job deletes the stored copy of a shard or of a quarantined process.
 func (w *Writer) clears(j *job) bool {
-	return j.Op == handoff.WriteClear || (j.Op == handoff.WriteLoad && !j.Reload && (j.outdated != segue.Token{} || !w.current(&j.Write)))
+	if j.Op == handoff.WriteLoad {
+		return !j.Reload && (j.outdated != segue.Token{} || !w.current(&j.Write))
+	}
+
+	return j.Op == handoff.WriteClear || j.Discards
 }
 
 // prove gives a proof to each job that deletes a copy. If there is none, it retains the copy first.
@@ -56,7 +60,7 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 	w.Cluster.Table(func(t *ownership.Table) { e.Successor = retain.Logged(t, j.Home) })
 
 	// A load makes this node the owner, without a successor. Only an operator can then give the copy up.
-	e.Successor.Admitted = e.Successor.Admitted && (j.Op == handoff.WriteClear || e.Successor.Lacks(held))
+	e.Successor.Admitted = e.Successor.Admitted && (j.Op != handoff.WriteLoad || e.Successor.Lacks(held))
 
 	if proof := disposal.Judge(e); proof.Valid() {
 		return proof, nil
@@ -90,7 +94,12 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 
 // describe returns what the embedded store knows about the copy that a job deletes.
 func (w *Writer) describe(ctx context.Context, j *job) (disposal.Copy, error) {
-	page, err := boundedReader{w.Store}.Scan(ctx, j.Home, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
+	prefix := []byte(processPrefix)
+	if j.Process != (segue.Address{}) {
+		prefix = headKey(j.Process)
+	}
+
+	page, err := boundedReader{w.Store}.Scan(ctx, j.Home, store.Query{Prefix: prefix, Limit: 1, KeysOnly: true})
 	if err == nil && len(page.Records) == 0 {
 		return disposal.Copy{Empty: true}, nil
 	}
