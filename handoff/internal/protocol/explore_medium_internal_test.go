@@ -55,3 +55,21 @@ func TestExploreMedium(t *testing.T) {
 }
 
 func TestExploreMediumRestarts(t *testing.T) { exploreRestartPlans(t, 3) }
+
+func TestExploreMediumRestartsOfThree(t *testing.T) {
+	const local = ownership.StorageLocal
+
+	exploreThree(t, []restartPlan{
+		{kinds: "apc pcefr pcefr"},
+		{kinds: "a a cef"},
+		{kinds: "apc pcefr", writes: true},
+		{kinds: "apc cefr", swap: true},
+		{kinds: "a c", strays: true, bound: 100_000},
+		{kinds: "a c", repairs: true},
+		{storage: local, kinds: "aopc pcefr pcefr"},
+		{storage: local, kinds: "aopc pcefr", writes: true},
+		{storage: local, kinds: "aopc cefr", swap: true},
+		{storage: local, kinds: "a e", strays: true},
+		{storage: local, kinds: "oc cefr efr", repairs: true},
+	})
+}

@@ -501,4 +501,4 @@ func (w *world) die(x int) {
 	}
 }
 
-func nodeName(x int) string { return [2]string{"A", "B"}[x] }
+func nodeName(x int) string { return string(rune('A' + x)) }

@@ -7,69 +7,22 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/testdata/leader"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
-// cut writes the checkpoint of a node.
-func (s *site) cut(x int) {
-	n, file := &s.nodes[x], map[segue.ShardID]checkpoint.Shard{}
+// A siteStore is a store with the keys that the node's writer adds.
+type siteStore struct {
+	disk
 
-	for id := range segue.ShardID(maxShards) {
-		if r := n.replicas[id]; id <= n.shardOf(victim) {
-			if holds, _ := r.Holds(); holds {
-				file[id] = s.keep(cloneReplica(r))
-			}
-		}
-
-		if s.plan.bug == bugTornCheckpoint {
-			s.commit(s.proposals...)
-		}
-	}
-
-	maps.Copy(file, n.pending)
-
-	if len(file) > 0 {
-		n.file = file
-	}
+	position coverage.Position
+	auditor  segue.Incarnation // the last one that completed or checked the shard
+	behind   segue.Incarnation // the log has a later commit of this incarnation than the store
 }
 
-func (s *site) keep(r *Replica) checkpoint.Shard {
-	shard := checkpoint.Shard{ID: r.cfg.Shard, Coverage: new(KeptCoverage(r))}
-	if s.plan.bug == bugNoRoster {
-		shard.Coverage.Lacks = r.apartNames()
-	}
-
-	r.Keep(Moment{}, func(e *Effect) {
-		p := checkpoint.Process{Address: e.Process.String(), Ver: e.Ver, Record: sealedAs(e.Ver, e.Exists, e.Lost).Bytes}
-		shard.Processes = append(shard.Processes, p)
-	})
-
-	return shard
-}
-
-func savedOf(shard *checkpoint.Shard) *Saved {
-	saved := &Saved{Coverage: shard.Stated()}
-
-	for _, p := range shard.Processes {
-		addr, _ := segue.ParseAddress(p.Address)
-		saved.Processes = append(saved.Processes, Kept{Process: addr, Record: opened(record.Sealed{Ver: p.Ver, Bytes: p.Record})})
-	}
-
-	return saved
-}
-
-func (s *site) regroup(x int) {
-	quarantined := map[segue.ShardID]segue.Address{}
-	if len(s.log.States) > 1 {
-		quarantined[victimShard] = victim
-	}
-
-	s.nodes[x].pending = maps.Clone(s.nodes[x].pending)
-	checkpoint.Regroup(s.nodes[x].pending, 1, quarantined)
-}
-
-func (s *site) disk(x int) *disk {
+func (s *site) disk(x int) *siteStore {
 	if s.plan.storage == ownership.StorageShared {
 		x = 0
 	}
@@ -78,19 +31,65 @@ func (s *site) disk(x int) *disk {
 }
 
 func (s *site) store(x int, writes []Write) {
+	d := s.disk(x)
+
 	for i := range writes {
 		w := &writes[i]
-		s.disk(x).apply(w)
 
-		if w.Op == WriteLoad {
-			s.nodes[x].loads = append(slices.Clip(s.nodes[x].loads), *w)
+		if w.Discards && s.plan.bug != bugProcessUnproven {
+			s.proveDeletion(x, w)
 		}
+
+		switch w.Op { //nolint:exhaustive // the others concern only the disk
+		case WriteLoad:
+			s.nodes[x].loads = append(slices.Clip(s.nodes[x].loads), *w)
+		case WriteClear:
+			s.proveDeletion(x, w)
+			d.position, d.auditor = coverage.Position{}, 0
+		case WriteComplete:
+			d.auditor = s.nodes[x].self.Inc
+
+			fallthrough
+		case WriteSnapshot, WriteUpdate, WriteDelete:
+			if w.Shard == 0 && w.Position.Known() && s.plan.storage == ownership.StorageLocal {
+				d.position = w.Position
+			}
+		}
+
+		d.apply(w)
 	}
 }
 
-// mirrored reports whether a node is the former mirror of an owner.
-func (s *site) mirrored(x int, owner segue.Incarnation) bool {
-	return s.log.FormerMirror.Node == nodeID(x) && s.log.FormerMirror.OwnerInc == owner
+// mirroredBy returns the incarnation of a node that is the former mirror of an owner, or 0.
+func (s *site) mirroredBy(x int, id segue.ShardID, owner segue.Incarnation) segue.Incarnation {
+	if former := s.log.FormerMirror; id == 0 && former.Node == nodeID(x) && former.OwnerInc == owner {
+		return former.Inc
+	}
+
+	return 0
+}
+
+// offerStored describes the shards that a restarted node can resume from its store.
+func (s *site) offerStored(x int, offer *leader.Offer) {
+	d := s.disk(x)
+	stored := [maxShards]bool{d.marker == MarkerComplete, len(d.chains[1]) > 0}
+
+	for id, row := range s.log.Table.All() {
+		writer := s.mirroredBy(x, id, row.OwnerInc)
+
+		switch {
+		case !stored[id]:
+			continue
+		case row.Owner == nodeID(x) && row.OwnerInc != s.nodes[x].self.Inc:
+			writer = row.OwnerInc
+			offerOwned(offer, writer, id)
+		}
+
+		if id == 0 && writer != 0 && s.plan.storage == ownership.StorageLocal {
+			lacking := d.behind == writer
+			offer.Standings = map[segue.ShardID]coverage.Standing{0: {Position: d.position, Doubtful: lacking, Lacking: lacking}}
+		}
+	}
 }
 
 func (s *site) finishLoad(x int) {
@@ -99,11 +98,14 @@ func (s *site) finishLoad(x int) {
 	n.loads = n.loads[1:]
 	whole := load.Process == segue.Address{}
 
-	current := s.plan.storage == ownership.StorageShared || load.From.Node == nodeID(x) || (whole && s.mirrored(x, load.From.Inc))
-	if !current && whole {
-		d.apply(&Write{Op: WriteClear, Keep: load.Keep})
-	} else if !current {
-		d.apply(&Write{Op: WriteDelete, Process: load.Process})
+	current := load.From.Node == nodeID(x)
+	if whole {
+		current = d.marker == MarkerComplete && (current || s.mirroredBy(x, 0, load.From.Inc) != 0)
+	}
+
+	current = current || s.plan.storage == ownership.StorageShared
+	if !current {
+		s.discard(x, &load)
 	}
 
 	l := Loaded{Turn: load.Turn, Marker: d.marker, Skipped: load.Keep}
@@ -111,12 +113,21 @@ func (s *site) finishLoad(x int) {
 		l.Coverage = d.coverageFor(load.Process)
 	}
 
+	behind := current && d.behind != 0 && (d.behind == d.auditor || d.behind == load.From.Inc)
+	if current && whole {
+		l.Coverage.Position = d.position
+
+		if !behind {
+			d.auditor = n.self.Inc
+		}
+	}
+
 	for i, addr := range worldKinds {
 		if cmp.Or(load.Process, addr) != addr || slices.Contains(load.Keep, addr) {
 			continue
 		}
 
-		l.Rewound = s.rewound && addr == victim
+		l.Rewound = behind || (s.rewound && addr == victim)
 
 		if len(d.chains[i]) > 0 {
 			l.Processes = append(l.Processes, d.stored(i))
@@ -124,6 +135,17 @@ func (s *site) finishLoad(x int) {
 	}
 
 	s.on(x, n.shardOf(load.Process), func(r *Replica, at Moment, out *Effects) { r.Loaded(load.Process, &l, at, out) })
+}
+
+// discard deletes a stale copy that is in the way of a load.
+func (s *site) discard(x int, load *Write) {
+	proof := s.proveDeletion(x, load)
+
+	if load.Process == (segue.Address{}) {
+		s.store(x, []Write{{Op: WriteClear, Keep: load.Keep, Proof: proof}})
+	} else {
+		s.disk(x).apply(&Write{Op: WriteDelete, Process: load.Process})
+	}
 }
 
 func (d *disk) stored(i int) Stored {
@@ -144,22 +166,48 @@ func (d *disk) stored(i int) Stored {
 	return stored
 }
 
-// dropSaved removes the victim from the store and the checkpoint of a node.
+// dropSaved removes the victim from the store and the checkpoints of a node.
 func (s *site) dropSaved(x int) {
-	s.excused = true
+	s.damageAll()
 	s.disk(x).chains[1] = nil
 
-	n := &s.nodes[x]
-	n.file = maps.Clone(n.file)
+	for f := range s.dirs[x].edit() {
+		f.shards = maps.Clone(f.shards)
 
-	for id, shard := range n.file {
-		shard.Processes = slices.DeleteFunc(slices.Clone(shard.Processes), func(p checkpoint.Process) bool { return p.Address == victim.String() })
-		n.file[id] = shard
+		for id, shard := range f.shards {
+			shard.Processes = slices.DeleteFunc(slices.Clone(shard.Processes), func(p checkpoint.Process) bool { return p.Address == victim.String() })
+			f.shards[id] = shard
+		}
 	}
 }
 
 // rewind takes the victim back to its first version in the shared store.
 func (s *site) rewind() {
-	s.excused, s.rewound = true, true
+	s.damageAll()
+	s.rewound = true
 	s.disks[0].chains[1] = [][]byte{record.EncodeEntry(new(sealedAs(1, true, false)), 1, 0, nil, 0)}
+}
+
+// emptyDisk ends a node for good. A new one starts on the first such disk.
+func (s *site) emptyDisk(x int) {
+	s.nodes[x].gone = true
+	s.disks[x], s.dirs[x] = siteStore{}, siteDir{}
+	s.assessDamage()
+
+	if s.nodes[newNode].self.Inc == 0 {
+		s.join(newNode)
+	}
+}
+
+// restorable reports whether a node can return with its snapshot. After a restart, its peers would refuse that
+// directory, which then counts as an empty one.
+func (s *site) restorable(x int) bool {
+	return x < nodeC && s.nodes[x].self == peer(x) && s.disks[x].behind == 0
+}
+
+// restoreDisk replaces the data directory of a node by its snapshot. The log has a later commit of the store.
+func (s *site) restoreDisk(x int) {
+	s.disks[x], s.dirs[x] = s.snapshots[x], siteDir{}
+	s.disks[x].behind = s.nodes[x].self.Inc
+	s.assessDamage()
 }

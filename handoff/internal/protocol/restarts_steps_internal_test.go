@@ -3,13 +3,11 @@ package protocol
 import (
 	"io"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/testdata/leader"
-	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -20,47 +18,132 @@ type siteStep struct {
 
 // progress returns the steps that the cluster takes by itself, including restarts.
 func (s *site) progress() (steps []siteStep) {
+	add := func(name string, do func(s *site)) { steps = append(steps, siteStep{name, do}) }
+
 	if len(s.frames) > 0 {
-		steps = append(steps, siteStep{s.frames[0].Kind.String() + " arrives", (*site).deliver})
+		add(s.frames[0].Kind.String()+" arrives", (*site).deliver)
+
+		if s.plan.three && s.faults == s.plan.faults { // the orders that a stop can take follow the earlier faults too
+			return steps
+		}
 	}
 
 	for i, cmd := range s.proposals {
-		steps = append(steps, siteStep{cmd.Type().String(), func(s *site) {
+		add(cmd.Type().String(), func(s *site) {
 			s.proposals = slices.Concat(s.proposals[:i], s.proposals[i+1:])
 			s.commit(cmd)
-		}})
+		})
 	}
 
-	for _, cmd := range leader.Decide(s.log.Table, s.evidence()).Transfers {
-		steps = append(steps, siteStep{cmd.Type().String(), func(s *site) { s.commit(cmd) }})
-	}
+	decided := s.leaderSteps(add)
 
 	for x := range s.nodes {
-		s.nodeSteps(x, func(name string, do func(s *site)) { steps = append(steps, siteStep{nodeName(x) + " " + name, do}) })
+		add := func(name string, do func(s *site)) { add(nodeName(x)+" "+name, do) }
+
+		switch n := &s.nodes[x]; {
+		case n.self.Inc == 0:
+		case n.down:
+			s.absenceSteps(x, add)
+		default:
+			s.lifeSteps(x, decided, add)
+			s.replicaSteps(x, add)
+		}
 	}
 
-	if rows := s.log.States; len(rows) > 1 && rows[0].Owner != rows[1].Owner && !s.followed {
-		steps = append(steps, siteStep{"the victim is assigned", func(s *site) {
-			s.followed = true
-			s.commit(ownership.Assign{Moves: []ownership.Move{{Shard: victimShard, To: rows[1].Owner}}})
-			s.commit(ownership.Unhold{Shards: []segue.ShardID{victimShard}})
-		}})
+	if rows := s.log.States; s.apart() && rows[0].Owner != rows[1].Owner && !s.followed {
+		add("the victim is assigned", func(s *site) { s.assignVictim(rows[1].Owner) })
 	}
 
 	return steps
 }
 
-func (s *site) nodeSteps(x int, add func(name string, do func(s *site))) {
-	n := &s.nodes[x]
-	if n.down {
-		add("restarts", func(s *site) { s.restart(x) })
+func (s *site) assignVictim(to segue.NodeID) {
+	s.followed = true
+	s.commit(ownership.Assign{Moves: []ownership.Move{{Shard: victimShard, To: to}}})
+	s.commit(ownership.Unhold{Shards: []segue.ShardID{victimShard}})
+}
 
-		if !n.expired {
-			add("is fenced", func(s *site) { s.fence(x) })
+// operatorSteps returns what an operator does, given whether the cluster can take a step by itself.
+func (s *site) operatorSteps(stuck bool) (steps []siteStep) {
+	t := s.log.Table
+	if len(t.Unaccepted()) > 0 && t.Shards[0].Session.ID == 0 && (stuck || !s.plan.three) {
+		steps = append(steps, siteStep{"the losses are accepted", (*site).accept})
+	}
+
+	for x := range s.nodes {
+		if stuck && t.Awaited(nodeID(x)) {
+			steps = append(steps, siteStep{nodeName(x) + " is given up", func(s *site) {
+				if s.doubted == [maxProcesses]bool{} {
+					s.fail("R3: the shard waits for an empty disk although a current copy exists")
+				}
+
+				s.abandon(x)
+			}})
 		}
+	}
 
+	return steps
+}
+
+// absenceSteps adds the steps of a node that is down. Each takes seconds, so with three nodes they follow whatever is
+// in flight. The absence of a bystander would change no decision.
+func (s *site) absenceSteps(x int, add func(name string, do func(s *site))) {
+	n := &s.nodes[x]
+	if s.plan.three && len(s.frames)+len(s.proposals) > 0 {
 		return
 	}
+
+	if !n.gone && s.mayRejoin(x) {
+		add("restarts", func(s *site) { s.restart(x) })
+	}
+
+	if s.bystander(x) {
+		return
+	}
+
+	if s.plan.three && s.log.Table.Serves(n.self.Node, n.self.Inc) {
+		add("is suspended", func(s *site) { s.commit(ownership.Suspend{Node: n.self.Node, Inc: n.self.Inc}) })
+	}
+
+	if !n.expired {
+		add("expires", func(s *site) { s.expire(x) })
+	}
+}
+
+// bystander reports whether a node beyond the first two has neither a part in the shard nor a copy.
+func (s *site) bystander(x int) bool {
+	return x >= nodeC && !membership.Needed(s.log.Table, nodeID(x)) && s.log.FormerMirror.Node != nodeID(x) &&
+		len(s.dirs[x].files)+len(s.dirs[x].retained) == 0 && s.disks[x].marker == MarkerAbsent
+}
+
+// lifeSteps adds the steps of a node's start and stop.
+func (s *site) lifeSteps(x int, decided bool, add func(name string, do func(s *site))) {
+	n := &s.nodes[x]
+
+	// A restore also ends if it stalls.
+	if n.restoring && !n.withdrawn && (!decided || len(s.dirs[x].pending()) == 0) {
+		add("ends its restore", func(s *site) { s.endRestore(x) })
+	}
+
+	if n.stopping && !n.withdrawn {
+		add("withdraws", func(s *site) { s.nodes[x].withdrawn = true })
+	}
+
+	if n.withdrawn && !n.told {
+		add("is known to have withdrawn", func(s *site) { s.tell(x) })
+	}
+
+	if n.withdrawn {
+		add("saves and exits", func(s *site) { s.stop(x) })
+	}
+
+	if s.hasLeftover(x) {
+		add("clears its store", func(s *site) { s.store(x, []Write{{Op: WriteClear, Keep: s.nodes[x].replicas[0].apartProcesses()}}) })
+	}
+}
+
+func (s *site) replicaSteps(x int, add func(name string, do func(s *site))) {
+	n := &s.nodes[x]
 
 	if len(n.loads) > 0 {
 		add("loads", func(s *site) { s.finishLoad(x) })
@@ -77,8 +160,7 @@ func (s *site) nodeSteps(x int, add func(name string, do func(s *site))) {
 			add("reports a loss", func(s *site) { s.report(x, id) })
 		}
 
-		// Each shard gets one session.
-		if to, _ := Destination(r); to == s.nodes[1-x].self && r.view.LastSession == 0 && n.moment().Lease && s.nodes[1-x].moment().Lease {
+		if s.mayOpen(x, r) {
 			add("opens a session", func(s *site) { s.open(x, id) })
 		}
 
@@ -96,36 +178,100 @@ func (s *site) nodeSteps(x int, add func(name string, do func(s *site))) {
 	}
 }
 
+// hasSessionLeft reports whether a shard may have another session. It gets one, and a second for a swap or a repair.
+func (s *site) hasSessionLeft(last segue.SessionID) bool {
+	return last == 0 || ((s.plan.swap || s.plan.repairs) && len(s.links) < 2)
+}
+
+func (s *site) mayOpen(x int, r *Replica) bool {
+	to, pair := Destination(r)
+	if to.Inc == 0 || !s.hasSessionLeft(r.view.LastSession) || (r.mirrored() && (pair || !r.mirror.inSync())) {
+		return false
+	}
+
+	target := &s.nodes[indexOf(to.Node)]
+
+	return s.nodes[x].moment().Lease && target.self == to && target.moment().Lease && !target.stopping
+}
+
 // disturbances returns the faults, and the one write.
 func (s *site) disturbances() (steps []siteStep) {
-	for x := range s.nodes {
-		n := &s.nodes[x]
-
-		fault := func(kind string, possible bool, name string, do func(s *site)) {
-			if possible && s.faults < s.plan.faults && strings.Contains(s.plan.kinds, kind) {
-				steps = append(steps, siteStep{nodeName(x) + " " + name, func(s *site) {
-					s.faults++
-					do(s)
-				}})
-			}
-		}
-
-		fault("s", !n.down, "STOPS", func(s *site) { s.stop(x) })
-		fault("c", !n.down, "CRASHES", func(s *site) { s.crash(x) })
-		fault("f", n.down && !n.abandoned, "is FORCED to leave", func(s *site) { s.abandon(x) })
-		fault("d", n.down, "LOSES the saved victim", func(s *site) { s.dropSaved(x) })
-		fault("m", !n.down && n.has(victim), "DROPS the victim", func(s *site) { s.drop(x) })
-		fault("w", n.down && s.log.States[0].OwnerInc == n.self.Inc, "has its store REWOUND", (*site).rewind)
-
-		if s.plan.writes && !s.written && s.faults == 0 && len(s.frames) == 0 && n.replicas[n.shardOf(victim)].owner() {
-			steps = append(steps, siteStep{"a client writes", func(s *site) {
-				s.written = true
-				s.write(x, victim, 3)
+	fault := func(kind string, possible bool, name string, do func(s *site)) {
+		if possible && s.plan.allows(s.faults, kind) {
+			steps = append(steps, siteStep{name, func(s *site) {
+				s.faults++
+				do(s)
 			}})
 		}
 	}
 
+	for x := range s.nodes {
+		n := &s.nodes[x]
+
+		if s.faults < s.plan.faults && n.self.Inc != 0 && !n.gone && !s.bystander(x) {
+			s.faultsOf(x, func(kind string, possible bool, name string, do func(s *site)) {
+				fault(kind, possible, nodeName(x)+" "+name, do)
+			})
+		}
+
+		due := s.plan.writes && !s.written && (s.faults == 0 || s.plan.three) && len(s.frames) == 0
+		if due && n.moment().Lease && n.replicas[n.shardOf(victim)].owner() {
+			steps = append(steps, siteStep{"a client writes", func(s *site) {
+				s.written = true
+				s.write(x, victim, 4)
+			}})
+		}
+	}
+
+	if s.faults < s.plan.faults {
+		s.faultsOfAll(fault)
+	}
+
 	return steps
+}
+
+type faultAdder func(kind string, possible bool, name string, do func(s *site))
+
+func (s *site) faultsOf(x int, fault faultAdder) {
+	n := &s.nodes[x]
+	idle := n.down && len(s.proposals) == 0 // an operator is slower than a proposal
+
+	fault("s", !n.down, "STOPS without a drain", func(s *site) { s.stop(x) })
+	fault("p", !n.down && !n.stopping, "STOPS", func(s *site) { s.drain(x) })
+	fault("c", !n.down, "CRASHES", func(s *site) { s.crash(x) })
+	fault("c", !n.down && n.told && s.plan.storage == ownership.StorageNone, "CRASHES after it has saved", func(s *site) {
+		s.stop(x)
+		s.nodes[x].announced = false
+	})
+	fault("f", n.down && !n.abandoned, "is FORCED to leave", func(s *site) { s.abandon(x) })
+	fault("e", idle, "has an EMPTY disk", func(s *site) { s.emptyDisk(x) })
+	fault("r", idle && s.restorable(x), "has its disk RESTORED", func(s *site) { s.restoreDisk(x) })
+	fault("d", n.down, "LOSES the saved victim", func(s *site) { s.dropSaved(x) })
+	fault("m", !n.down && n.has(victim), "DROPS the victim", func(s *site) { s.drop(x) })
+	fault("w", n.down && s.log.States[0].OwnerInc == n.self.Inc, "has its store REWOUND", (*site).rewind)
+}
+
+func (s *site) faultsOfAll(fault faultAdder) {
+	each := func(do func(s *site, x int)) func(*site) {
+		return func(s *site) {
+			for x := range s.nodes {
+				if !s.nodes[x].down {
+					do(s, x)
+				}
+			}
+		}
+	}
+
+	fault("a", true, "ALL STOP", each((*site).drain))
+	fault("o", true, "the POWER FAILS", func(s *site) {
+		proposals := s.proposals
+		each((*site).exit)(s)
+		s.proposals = proposals // no node has outlived another
+
+		if s.plan.storage == ownership.StorageNone {
+			s.assessDamage()
+		}
+	})
 }
 
 func (s *site) deliver() {
@@ -136,15 +282,15 @@ func (s *site) deliver() {
 }
 
 func (s *site) open(x int, id segue.ShardID) {
-	s.sessions++
+	r := s.nodes[x].replicas[id]
 	from := s.nodes[x].self
-	to, pair := Destination(s.nodes[x].replicas[id])
+	to, pair := Destination(r)
+	session := view.Session{ID: segue.SessionID(len(s.links) + 1), From: from, To: to, Pair: pair, Bake: r.view.Bake && !pair}
+	s.links = append(slices.Clip(s.links), session)
 
-	s.on(x, id, func(r *Replica, _ Moment, _ *Effects) {
-		r.Move(view.Session{ID: s.sessions, From: from, To: to, Pair: pair})
-	})
+	s.on(x, id, func(r *Replica, _ Moment, _ *Effects) { r.Move(session) })
 	s.commit(ownership.Open{
-		Session: s.sessions, From: from.Node, FromInc: from.Inc, To: to.Node, ToInc: to.Inc, Pair: pair,
+		Session: session.ID, From: from.Node, FromInc: from.Inc, To: to.Node, ToInc: to.Inc, Pair: pair, Bake: session.Bake,
 		Shards: []ownership.ShardEpoch{{Shard: id, Epoch: s.log.Table.At(id).Epoch}},
 	})
 }
@@ -173,67 +319,67 @@ func (s *site) accept() {
 
 // drop removes the victim from the memory of a node, as a bug would.
 func (s *site) drop(x int) {
-	s.excused = true
+	s.damageAll()
 	s.on(x, s.nodes[x].shardOf(victim), func(r *Replica, _ Moment, _ *Effects) { r.remove(victim) })
 }
 
-func (s *site) stop(x int) {
-	s.cut(x)
-	s.nodes[x].down, s.nodes[x].stopped = true, true
+func (s *site) drain(x int) {
+	n := &s.nodes[x]
+	n.stopping = true
+	s.commit(ownership.Drain{Node: n.self.Node, Inc: n.self.Inc, On: true})
 
-	if s.plan.bug != bugLateFrames || !s.nodes[x].replicas[0].role.target() {
+	if s.bystander(x) {
+		s.exit(x)
+	}
+}
+
+// stop saves the copies of a node and ends it. A transfer to it that the leader has just decided may arrive later.
+func (s *site) stop(x int) {
+	n := &s.nodes[x]
+
+	for _, cmd := range leader.Decide(s.table(), s.evidence()).Transfers {
+		if recovery, ok := cmd.(ownership.Recover); ok && recovery.To == n.self.Node {
+			s.propose(cmd)
+		}
+	}
+
+	if s.plan.storage == ownership.StorageNone {
+		s.cut(x)
+	}
+
+	n.down, n.announced = true, len(s.dirs[x].files) > 0 || s.plan.storage == ownership.StorageLocal
+
+	if s.plan.bug != bugLateFrames || !n.replicas[0].role.target() {
 		s.exit(x)
 	}
 }
 
 func (s *site) crash(x int) {
-	n := &s.nodes[x]
-	holds := slices.ContainsFunc(n.replicas[:], func(r *Replica) bool { return r != nil && r.Count() > 0 })
-	s.excused = s.excused || (holds && n.file == nil && s.plan.storage == ownership.StorageNone)
 	s.exit(x)
+
+	if s.plan.storage == ownership.StorageNone {
+		s.assessDamage()
+	}
 }
 
 func (s *site) exit(x int) {
 	n := &s.nodes[x]
-	*n = siteNode{self: n.self, file: n.file, down: true, stopped: n.stopped}
-	s.frames = nil
+	*n = siteNode{self: n.self, nodeFacts: nodeFacts{down: true, told: n.told, announced: n.announced}}
+	s.frames = slices.DeleteFunc(slices.Clone(s.frames), func(f siteFrame) bool { return f.from == x || f.to == x })
 
-	for _, r := range s.nodes[1-x].replicas {
-		if r != nil && r.session.ID != 0 {
-			s.on(1-x, r.cfg.Shard, func(r *Replica, _ Moment, out *Effects) { r.Unlinked(r.session.ID, io.EOF, out) })
-		}
-	}
-}
-
-// abortSessions precedes the fence or the next Join of a node.
-func (s *site) abortSessions(x int) {
-	if !s.log.Table.Members[nodeID(x)].Fenced {
-		s.commit(leader.Aborts(s.log.Table, nodeID(x), new(s.evidence().Members[nodeID(x)]))...)
-	}
-}
-
-func (s *site) fence(x int) {
-	s.nodes[x].expired = true
-
-	for !s.log.Table.Members[nodeID(x)].Fenced {
-		cmd := leader.Decide(s.log.Table, s.evidence()).Fences[0]
-		if cmd.Type() == ownership.TypeFence {
-			s.abortSessions(x)
+	for _, link := range s.links {
+		if link.From != n.self && link.To != n.self {
+			continue
 		}
 
-		s.commit(cmd)
+		y, linked := s.partner(x, link.ID)
+
+		for _, r := range s.nodes[y].replicas {
+			if linked && r != nil && (r.session.ID == link.ID || r.mirror.link == link.ID) {
+				s.on(y, r.cfg.Shard, func(r *Replica, _ Moment, out *Effects) { r.Unlinked(link.ID, io.EOF, out) })
+			}
+		}
 	}
-
-	// A node that was killed in a restore is not awaited for the shards that it had regained.
-	n := &s.nodes[x]
-	regained := slices.ContainsFunc(s.log.States, func(row shardstate.ShardState) bool { return row.OwnerInc == n.self.Inc })
-	s.excused = s.excused || (n.file != nil && !n.stopped && regained)
-}
-
-func (s *site) abandon(x int) {
-	s.excused, s.nodes[x].abandoned = true, true
-	s.fence(x)
-	s.commit(s.log.Table.Abandon(nodeID(x), "forced")...)
 }
 
 func (s *site) restart(x int) {
@@ -241,13 +387,7 @@ func (s *site) restart(x int) {
 		s.exit(x)
 	}
 
-	for _, owner := range leader.MirroredOwners(s.log.Table, nodeID(x), false) {
-		if s.nodes[1-x].down {
-			s.commit(ownership.Suspend{Node: owner.Node, Inc: owner.Inc})
-		}
-	}
-
-	s.abortSessions(x)
+	s.prepareJoin(x)
 	s.join(x)
 }
 
@@ -258,69 +398,7 @@ func (s *site) join(x int) {
 	})
 
 	n := &s.nodes[x]
-	*n = siteNode{self: view.Peer{Node: nodeID(x), Inc: s.log.Table.Members[nodeID(x)].Inc}, file: n.file, pending: n.file}
+	*n = siteNode{self: view.Peer{Node: nodeID(x), Inc: s.log.Table.Members[nodeID(x)].Inc}}
 	n.replicas[0] = s.newReplica(x, 0)
-	s.regroup(x)
-	s.follow(x)
-}
-
-// evidence is that of a leader that has heard every node. It counts on a node that is down until its lease expires.
-func (s *site) evidence() *leader.Evidence {
-	ev := &leader.Evidence{Members: map[segue.NodeID]leader.Member{}, Shards: map[segue.ShardID]leader.Shard{}}
-
-	for id, row := range s.log.Table.All() {
-		known := leader.Shard{Storage: s.plan.storage, Processes: 1, Orphaned: time.Hour, ProfileFresh: true}
-		if former := s.log.FormerMirror; id == 0 && former.OwnerInc == row.OwnerInc {
-			known.FormerMirror, known.PartialMirror = former.Node, former.Partial && s.plan.bug != bugPartialMirror
-		}
-
-		ev.Shards[id] = known
-	}
-
-	for x := range s.nodes {
-		n := &s.nodes[x]
-
-		known := leader.Member{Leased: !n.expired, Heard: true, Checkpointed: n.stopped && n.file != nil, Abandoned: n.abandoned}
-		if n.expired {
-			known.Expired = "silent"
-		}
-
-		if n.stopped && s.log.Table.Shards[0].Mirror.Inc == n.self.Inc { // a mirror's copy is in no checkpoint
-			known.Leased = false
-		}
-
-		s.offer(x, &known)
-		ev.Members[nodeID(x)] = known
-	}
-
-	return ev
-}
-
-// offer sets the shards that a node can resume.
-func (s *site) offer(x int, known *leader.Member) {
-	n, d := &s.nodes[x], s.disk(x)
-	offer := &known.Offer
-	stored := [maxShards]bool{d.marker == MarkerComplete, len(d.chains[1]) > 0}
-
-	pending := n.pending
-	if n.down {
-		restarted := *s
-		restarted.nodes[x].pending = n.file
-		restarted.regroup(x)
-		pending = restarted.nodes[x].pending
-	}
-
-	for id, row := range s.log.Table.All() {
-		switch _, saved := pending[id]; {
-		case row.Owner != nodeID(x), row.OwnerInc == n.self.Inc, !saved && !stored[id]:
-		case offer.Inc == row.OwnerInc:
-			offer.Shards = append(offer.Shards, id)
-		case offer.Inc == 0, row.OwnerInc < offer.Inc:
-			offer.Inc, offer.Shards = row.OwnerInc, []segue.ShardID{id}
-		}
-	}
-
-	if stored[0] && s.mirrored(x, s.log.Table.Shards[0].OwnerInc) {
-		offer.Shards = append(offer.Shards, 0)
-	}
+	s.beginRestore(x)
 }

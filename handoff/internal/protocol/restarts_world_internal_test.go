@@ -3,50 +3,88 @@ package protocol
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/testdata/leader"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// The search over restarts has two nodes, one shard and two processes, whose state is their version. A running node
-// applies the log, syncs its writes and ends its turns at once, because the other searches vary those.
+// The search over restarts has two or three nodes, one shard and two processes, whose state is their version. A running
+// node applies the log, syncs its writes and ends its turns at once, because the other searches vary those.
 
 // victim is the process that is written, quarantined and dropped.
 var victim = worldKinds[1]
 
-const victimShard segue.ShardID = 1
+const (
+	victimShard segue.ShardID = 1
+
+	newNode  = 3 // joins in place of a node whose disk is empty
+	maxNodes = 4
+)
 
 type restartPlan struct {
 	storage ownership.Storage
 	pair    bool // B becomes the mirror instead of the owner
 	misfit  bool // the victim is quarantined, and follows its shard later
 	rejects bool // it is the target that finds it unfit
-	writes  bool // a client writes at any time before the first fault
-	faults  int
-	kinds   string // s stop, c crash, f force-leave, w rewind, d a saved process is dropped, m one in memory
-	bug     bug
+
+	// With three nodes, the first session has ended before the search begins.
+	three   bool
+	swap    bool // the shard is assigned to its mirror
+	repairs bool // a shard that has lost its mirror gets another
+	strays  bool // the quarantined victim is assigned to C
+
+	writes bool // a client writes once: with two nodes before the first fault, with three at any time
+	faults int
+	kinds  string // see site.faultsOf and site.faultsOfAll; spaces separate those of the first fault from the next
+	bug    bug
+
+	bound int // ends a search that is known to be partial; 0 requires a complete one
 }
 
-// A bug is an earlier fault of the driver or the node, which the search must find.
+// allows reports whether the n-th fault, counted from 0, may be of a kind.
+func (p *restartPlan) allows(n int, kind string) bool {
+	kinds := p.kinds
+
+	for range n {
+		if _, later, found := strings.Cut(kinds, " "); found {
+			kinds = later
+		}
+	}
+
+	kinds, _, _ = strings.Cut(kinds, " ")
+
+	return n < p.faults && strings.Contains(kinds, kind)
+}
+
+// A bug is an earlier fault of the driver, the node or the leader, which the search must find.
 type bug string
 
 const (
-	bugLateFrames     bug = "a target acknowledges processes after its checkpoint"
-	bugRegroupOnce    bug = "a checkpoint is regrouped only at the start"
-	bugPartialMirror  bug = "a former mirror counts as complete after a quarantine"
-	bugTornCheckpoint bug = "the log is applied during a checkpoint"
-	bugNoRoster       bug = "a checkpoint omits the roster"
-	bugReportApart    bug = "a loss is reported under the quarantine's ID"
-	bugLocalRefusal   bug = "only the reporter of a loss refuses absent processes"
-	bugNoCensus       bug = "a store has no census"
+	bugLateFrames      bug = "a target acknowledges processes after its checkpoint"
+	bugRegroupOnce     bug = "a checkpoint is regrouped only at the start"
+	bugPartialMirror   bug = "a former mirror counts as complete after a quarantine"
+	bugTornCheckpoint  bug = "the log is applied during a checkpoint"
+	bugNoRoster        bug = "a checkpoint omits the roster"
+	bugReportApart     bug = "a loss is reported under the quarantine's ID"
+	bugLocalRefusal    bug = "only the reporter of a loss refuses absent processes"
+	bugNoCensus        bug = "a store has no census"
+	bugNoMirrors       bug = "a checkpoint omits the mirrors"
+	bugStoppingHeir    bug = "a stopping node takes over"
+	bugDeadHeir        bug = "a lease counts as a sign of life"
+	bugByRole          bug = "the owner's disk wins whatever its position"
+	bugUnnotedRestore  bug = "a node that dies in its restore is not awaited"
+	bugOwnersOnly      bug = "only owners are awaited"
+	bugResumeVoids     bug = "the abort of a handoff voids the former mirrors"
+	bugProcessUnproven bug = "a stored quarantined process is replaced without a proof"
+	bugNoProof         bug = "a copy is deleted once its shard has an owner"
 )
 
 // A site is one state of that search. It shares replicas, maps and slices with earlier states.
@@ -56,46 +94,75 @@ type site struct {
 	plan *restartPlan
 	log  *leader.Log
 
-	nodes     [2]siteNode
-	disks     [2]disk
+	nodes     [maxNodes]siteNode
+	disks     [maxNodes]siteStore
+	dirs      [maxNodes]siteDir
+	snapshots *[maxNodes]siteStore // from before the last write of the start
+	links     []view.Session       // by ID, from 1
 	frames    []siteFrame
 	proposals []ownership.Command
 
-	violation string
+	// witness is the incarnation whose copy the leader can know to be current beside the owner's. Unlike the state
+	// machine's former mirror, it follows from what the nodes really did.
+	witness view.Peer
+
+	surrendered *[]keptCopy // by the replica that handles an event
+	violation   string
 }
 
 type siteFacts struct {
 	acked    [maxProcesses]uint64 // versions
-	sessions segue.SessionID
 	faults   int
 	written  bool
 	followed bool // the victim was assigned to its shard's owner
-	rewound  bool // the next load of the victim finds that the store went back in time
-	excused  bool // a fault may have destroyed the last copy of a process
+	rewound  bool // the next load of the victim finds that the shared store went back in time
+
+	doubted   [maxProcesses]bool // a fault has destroyed the last copy that was provably current
+	destroyed [maxProcesses]bool // a fault has destroyed the last copy
 }
 
 type siteNode struct {
-	self     view.Peer
+	nodeFacts
+
+	self     view.Peer // zero if it has never joined
 	replicas [maxShards]*Replica
 	loads    []Write
+}
 
-	// A checkpoint stays in file until no shard is pending. The node has no lease meanwhile.
-	file, pending map[segue.ShardID]checkpoint.Shard
+type nodeFacts struct {
+	restoring bool // it neither serves nor receives a shard
 
-	down, stopped, expired, abandoned bool
+	stopping  bool // it drains
+	withdrawn bool // it has stopped serving, and is about to save its copies
+	told      bool // the leader knows that
+
+	down      bool
+	announced bool // the leader learns of its saved copies before it fences it
+	gone      bool // its disk is empty, so it never returns
+
+	expired, reserved, abandoned bool
 }
 
 type siteFrame struct {
 	frame.Frame
 
-	to int
+	from, to int
 }
 
 func newSite(p *restartPlan) *site {
-	s := &site{plan: p, log: &leader.Log{}, nodes: [2]siteNode{{down: true}, {down: true}}}
+	s := &site{plan: p, log: &leader.Log{}, surrendered: new([]keptCopy)}
+	for x := range s.nodes {
+		s.nodes[x].down = true
+	}
+
 	s.commit(ownership.Genesis{Cluster: "c", ID: ownership.ClusterID{1}, Generation: 1, Shards: 1, Hash: ownership.ShardHash, Expect: 2})
 	s.join(nodeA)
 	s.join(nodeB)
+
+	if p.three {
+		s.join(nodeC)
+	}
+
 	s.commit(ownership.SetLevel{Level: ownership.MaxLevel})
 	s.commit(ownership.Place{Shards: []segue.ShardID{0}, Node: nodeID(nodeA), Inc: s.nodes[nodeA].self.Inc})
 
@@ -115,8 +182,45 @@ func newSite(p *restartPlan) *site {
 		s.commit(ownership.Assign{Moves: moves})
 	}
 
+	if p.three {
+		s.prepare()
+	}
+
 	return s
 }
+
+// prepare ends the first session, takes a snapshot of each disk, and outdates those by a write.
+func (s *site) prepare() {
+	s.rest()
+	s.snapshots = new(s.disks)
+	s.write(nodeA, victim, 3)
+	s.rest()
+
+	if row := s.log.Table.Shards[0]; row.Mirror.Node != nodeID(nodeB) || s.acked[1] < 3 || s.plan.misfit != s.apart() {
+		s.fail("the start is not as planned: %+v, versions %d", row, s.acked)
+	}
+
+	if s.plan.swap {
+		s.commit(ownership.Assign{Moves: []ownership.Move{{To: nodeID(nodeB)}}})
+	}
+
+	if s.plan.strays {
+		s.assignVictim(nodeID(nodeC))
+	}
+}
+
+// rest takes the steps that need no choice, until none is left.
+func (s *site) rest() {
+	for steps := s.progress(); len(steps) > 0; steps = s.progress() {
+		steps[0].do(s)
+	}
+}
+
+// indexOf reverses nodeID.
+func indexOf(node segue.NodeID) int { return int(node[0]) - 1 }
+
+// apart reports whether the log has the victim in quarantine.
+func (s *site) apart() bool { return len(s.log.States) > 1 }
 
 func (s *site) fail(format string, args ...any) {
 	s.violation = cmp.Or(s.violation, fmt.Sprintf(format, args...))
@@ -125,14 +229,15 @@ func (s *site) fail(format string, args ...any) {
 func (s *site) newReplica(x int, id segue.ShardID) *Replica {
 	r := NewReplica(ReplicaConfig{
 		Shard: id, Apart: id != 0, Self: s.nodes[x].self, Limits: func(string) *record.Limits { return &worldLimits },
-		Storage: (&plan{storage: s.plan.storage, covers: s.plan.bug != bugNoCensus}).store(x),
+		Storage:   (&plan{storage: s.plan.storage, covers: s.plan.bug != bugNoCensus}).store(x),
+		Surrender: surrenderTo(s.surrendered),
 	})
 	ConfirmLosses(r)
 
 	return r
 }
 
-func (n *siteNode) moment() Moment { return Moment{Lease: !n.down && n.file == nil} }
+func (n *siteNode) moment() Moment { return Moment{Lease: !n.down && !n.restoring && !n.withdrawn} }
 
 // shardOf returns the ID of the replica that has a process.
 func (n *siteNode) shardOf(addr segue.Address) segue.ShardID {
@@ -161,11 +266,17 @@ func (s *site) on(x int, id segue.ShardID, event func(r *Replica, at Moment, out
 		s.store(x, TakeWrites(r))
 
 		if i == len(out) {
-			return
+			break
 		}
 
 		s.carryOut(x, r, new(out[i]), &out)
 	}
+
+	if s.plan.storage == ownership.StorageNone { // a store keeps its copy instead
+		s.retain(x, *s.surrendered...)
+	}
+
+	*s.surrendered = nil
 }
 
 func (s *site) carryOut(x int, r *Replica, e *Effect, out *Effects) {
@@ -197,8 +308,8 @@ func (s *site) carryOut(x int, r *Replica, e *Effect, out *Effects) {
 	case EffectReply:
 		s.acked[e.Ticket-1] = uint64(e.Reply.Body.Bytes[0])
 	case EffectSend:
-		if to := &s.nodes[1-x]; to.replicas[0] != nil && (to.self == r.session.From || to.self == r.session.To) {
-			s.frames = append(slices.Clip(s.frames), siteFrame{*e.Frame, 1 - x})
+		if to, linked := s.partner(x, e.Frame.Session); linked {
+			s.frames = append(slices.Clip(s.frames), siteFrame{*e.Frame, x, to})
 		}
 	case EffectAbort:
 		s.propose(ownership.Abort{Session: e.Session, Shards: []segue.ShardID{id}})
@@ -209,6 +320,18 @@ func (s *site) carryOut(x int, r *Replica, e *Effect, out *Effects) {
 	case EffectOutOfSync:
 		s.propose(ownership.OutOfSync{Session: r.view.MirrorSession, Shards: []segue.ShardID{id}})
 	}
+}
+
+// partner returns the other end of a node's session, and whether that incarnation still reads frames.
+func (s *site) partner(x int, id segue.SessionID) (y int, linked bool) {
+	other := s.links[id-1].To
+	if other.Node == nodeID(x) {
+		other = s.links[id-1].From
+	}
+
+	y = indexOf(other.Node)
+
+	return y, s.nodes[y].self == other && s.nodes[y].replicas[0] != nil
 }
 
 // sealedAs returns a record that consists of its codec.
@@ -242,10 +365,20 @@ func (s *site) propose(cmd ownership.Command) { s.proposals = append(slices.Clip
 // commit appends the commands that the table does not refuse.
 func (s *site) commit(cmds ...ownership.Command) {
 	for _, cmd := range cmds {
-		if next := s.log.Append(cmd); next.Err == nil {
-			s.log = next
-			s.follow(nodeA)
-			s.follow(nodeB)
+		if notes.Carries(cmd) && s.plan.bug == bugResumeVoids {
+			continue
+		}
+
+		before, next := s.log, s.log.Append(cmd)
+		if next.Err != nil && !notes.Carries(cmd) {
+			continue
+		}
+
+		s.log = next
+		s.followWitness(cmd, before.Table)
+
+		for x := range s.nodes {
+			s.follow(x)
 		}
 	}
 }
@@ -261,7 +394,9 @@ func (s *site) follow(x int) {
 		s.regroup(x)
 	}
 
-	apart, was := len(s.log.States) > 1, n.shardOf(victim) != 0
+	s.dropStaleMirrors(x)
+
+	apart, was := s.apart(), n.shardOf(victim) != 0
 	if apart && !was {
 		n.replicas[victimShard] = s.newReplica(x, victimShard)
 		s.on(x, 0, func(r *Replica, _ Moment, out *Effects) { Isolate(r, victim, n.replicas[victimShard], out) })
@@ -281,10 +416,6 @@ func (s *site) follow(x int) {
 			Rejoin(r, victim, p, at, out)
 		})
 	}
-
-	if !slices.ContainsFunc(s.log.States, func(row shardstate.ShardState) bool { return n.pending[row.ID].Coverage != nil }) {
-		n.file, n.pending = nil, nil
-	}
 }
 
 func (s *site) apply(x int, row *shardstate.ShardState) {
@@ -295,16 +426,17 @@ func (s *site) apply(x int, row *shardstate.ShardState) {
 		v.Lossy = v.Lost > 0
 	}
 
-	var saved *Saved
-
-	if shard, pending := n.pending[row.ID]; pending && (v.Owner == n.self || v.Owner.Node != n.self.Node) {
-		n.pending = maps.Clone(n.pending)
-		delete(n.pending, row.ID)
-
-		if v.Owner == n.self {
-			saved = savedOf(&shard)
-		}
+	saved := s.resolve(x, row.ID, v.Owner)
+	if saved == nil && unconcerned(n.replicas[row.ID], v) {
+		return
 	}
 
 	s.on(x, row.ID, func(r *Replica, at Moment, out *Effects) { Restore(r, v, saved, at, out) })
+}
+
+// unconcerned reports whether an entry leaves a replica's view as it is. The driver does not get such an entry.
+func unconcerned(r *Replica, v view.View) bool {
+	v.Index = r.view.Index
+
+	return v == r.view
 }
