@@ -46,6 +46,7 @@ func TestMirrorSavesLargeStates(t *testing.T) {
 
 		s.MustStop(nodesOf(s.machines)...)
 		s.start(s.machines...)
+		s.WaitReady(nodesOf(s.machines)...) // until they join, the status shows the former mirrors
 		s.awaitMirrors()
 
 		for i := range journals / 2 {
