@@ -12,7 +12,7 @@ groups:
         expr: max(segue_shards_lossy) > 0
         labels: {severity: critical}
         annotations:
-          summary: Calls to missing processes in {{ $value }} shards are refused until an operator accepts the losses.
+          summary: "{{ $value }} shards have losses that no operator has accepted; calls to missing processes may be refused."
           action: "segue losses; with a backup, segue restore --lost; then segue losses accept; see docs/runbooks/processes.md#processes-were-lost"
       - alert: SegueShardsUnowned
         expr: max(segue_shards_unowned) > 0

@@ -6,6 +6,7 @@ package coverage
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -94,3 +95,7 @@ func Unlisted(names []string) bool {
 		return slices.Contains([]Cause{Rewound, NotStored, NotReceived, Miscounted, Unmarked}, Cause(name))
 	})
 }
+
+// OfWrites reports whether a name in a loss record describes writes that running processes may lack. All such
+// descriptions begin alike, as [Rewound] does.
+func OfWrites(name string) bool { return strings.HasPrefix(name, "(possibly: ") }

@@ -20,6 +20,7 @@ import (
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 const (
@@ -61,6 +62,7 @@ type machine struct {
 
 	name, dir string
 	locks     *memnet.Locks
+	store     *memstore.Disk // nil unless it replaces the store in dir
 }
 
 // A site is a cluster of three machines, with the page counts that it has acknowledged.
@@ -74,7 +76,7 @@ type site struct {
 }
 
 // simulate runs a test on a site whose journals each have one page.
-func simulate(t *testing.T, flags string, test func(s *site)) {
+func simulate(t *testing.T, flags string, test func(s *site), prepare ...func(*machine)) {
 	t.Helper()
 
 	synctest.Test(t, func(t *testing.T) {
@@ -82,7 +84,13 @@ func simulate(t *testing.T, flags string, test func(s *site)) {
 		s.Cluster = testcluster.New(t, testcluster.Config{Latency: time.Millisecond, PollInterval: 100 * time.Millisecond})
 
 		for _, name := range []string{"a", "b", "c"} {
-			s.machines = append(s.machines, &machine{name: name, dir: t.TempDir(), locks: new(memnet.Locks)})
+			m := &machine{name: name}
+			m.replaceDisk(t.TempDir())
+			s.machines = append(s.machines, m)
+
+			for _, f := range prepare {
+				f(m)
+			}
 		}
 
 		s.startWith("--expect 3", s.machines...)
@@ -128,6 +136,10 @@ func (s *site) startWith(flags string, group ...*machine) {
 		cfg.Release = "1.0.0"
 		cfg.Logger, cfg.Kinds = nil, []node.Kind{journalKind()}
 		cfg.Network = testcluster.WithLocks{Locks: m.locks}
+
+		if m.store != nil {
+			cfg.Store = m.store.Open()
+		}
 
 		for _, seed := range s.machines {
 			cfg.Join = append(cfg.Join, s.Addr(seed.name))

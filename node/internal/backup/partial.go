@@ -248,14 +248,14 @@ func (s *Service) Compare(ctx context.Context, addr segue.Address, saved *image.
 	return s.standing(addr, a, saved), nil
 }
 
-// standing compares the process that answered a Staging query with its state in a retained copy. A process that went
-// back in time together with the Raft log has no provenance, because its owner noticed nothing. Only its version
-// shows that it lacks writes, and it may have others.
+// standing compares the process that answered a Staging query with its state in a retained copy. A process that lost its
+// last async writes, or went back in time together with the Raft log, has no provenance. Only its version shows that it
+// lacks writes, and it may have others.
 func (s *Service) standing(addr segue.Address, a *operator.BackupReply, saved *image.Provenance) image.Standing {
 	wentBack := false
 
 	if shard := segue.ShardOf(addr, s.Cluster.Shards()); a.Resumed == nil && saved != nil && a.Ver != 0 && a.Ver < saved.Ver {
-		s.Cluster.Table(func(t *ownership.Table) { wentBack = shardstate.WentBack(t, shard) })
+		s.Cluster.Table(func(t *ownership.Table) { wentBack = shardstate.MayLackWrites(t, shard) })
 	}
 
 	if wentBack {
