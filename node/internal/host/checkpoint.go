@@ -13,15 +13,8 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 		err   error
 	)
 
-	if record := e.Record; record.Bytes != nil {
-		if p, _ := h.procs[e.Shard].Get(e.Process); p != nil && p.Assembling() { // a mirror's record builds on chunks
-			record = handoff.Sealed{Ver: e.Ver}
-			record.Bytes, err = h.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, h.self)
-		}
-
-		if err == nil {
-			saved, err = h.images.CheckpointRecord(record, e.Table)
-		}
+	if e.Record.Bytes != nil {
+		saved, err = h.copyImage(e)
 	} else {
 		p := h.proc(e)
 		if p.State == nil { // encoding may decode it, and all states together might not fit
@@ -37,6 +30,33 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 		return checkpoint.Process{Address: e.Process.String(), Ver: e.Ver}
 	}
 
+	return h.exported(e, saved)
+}
+
+// ExportCopy is [Host.Export] for a process that runs elsewhere, while the driver may still be running.
+func (h *Host) ExportCopy(e *handoff.Effect) (checkpoint.Process, error) {
+	saved, err := h.copyImage(e)
+
+	return h.exported(e, saved), err
+}
+
+// copyImage returns the checkpoint image of a process that runs elsewhere.
+func (h *Host) copyImage(e *handoff.Effect) (_ image.Image, err error) {
+	record := e.Record
+
+	if p, _ := h.procs[e.Shard].Get(e.Process); record.Bytes == nil || (p != nil && p.Assembling()) { // it builds on chunks
+		record = handoff.Sealed{Ver: e.Ver}
+
+		record.Bytes, err = h.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, h.self)
+		if err != nil {
+			return image.Image{}, err
+		}
+	}
+
+	return h.images.CheckpointRecord(record, e.Table)
+}
+
+func (h *Host) exported(e *handoff.Effect, saved image.Image) checkpoint.Process {
 	return checkpoint.Process{
 		Address: e.Process.String(),
 		Ver:     saved.Root.Ver,

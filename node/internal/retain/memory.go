@@ -48,7 +48,10 @@ func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Pr
 // encode returns the processes of a locked replica, except for those that the store has.
 func (s *Service) encode(r *handoff.Replica) (list []checkpoint.Process) {
 	r.Keep(s.Lifecycle.Moment(), func(e *handoff.Effect) {
-		var err error
+		var (
+			saved checkpoint.Process
+			err   error
+		)
 
 		e.Shard = segue.ShardOf(e.Process, s.Cluster.Shards())
 
@@ -57,12 +60,14 @@ func (s *Service) encode(r *handoff.Replica) (list []checkpoint.Process) {
 			return
 		case r.Works(e.Process): // its state may be half changed
 			err = errBusy
-		case !r.Runs(e.Process):
-			e.Record.Bytes, err = s.Host.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, s.Host.Driver().Self())
+		case r.Runs(e.Process):
+			saved = s.Host.Export(e)
+		default:
+			saved, err = s.Host.ExportCopy(e)
 		}
 
 		if err == nil {
-			list = append(list, s.Host.Export(e))
+			list = append(list, saved)
 		} else if e.Exists {
 			s.skip(e.Process, err)
 		}
