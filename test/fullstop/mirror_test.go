@@ -4,12 +4,15 @@ package fullstop_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/backupfile"
 )
 
@@ -64,4 +67,44 @@ func (s *site) retained(m *machine) (list []segue.Address) {
 	}
 
 	return list
+}
+
+// The survivor's log lacks the entry that ended its mirrors.
+func TestRecoveryResumesNoOutdatedMirror(t *testing.T) {
+	simulate(t, "--drain-timeout 10s", func(s *site) {
+		survivor, lost := s.machines[2], s.machines[:2]
+
+		var mirrored []string
+
+		for i := range journals {
+			if _, mirror := s.holders(i); mirror == survivor {
+				mirrored = append(mirrored, addressOf(i).String())
+			}
+		}
+
+		s.Partition(survivor.Node)
+		s.Advance(6 * time.Second)
+		s.writeAll()
+		s.Stop(survivor.Node)
+		s.Kill(nodesOf(lost)...)
+		s.Heal()
+		s.start(survivor)
+		s.Advance(time.Minute)
+
+		_, err := survivor.Admin().Recover(s.t.Context(), admin.RecoverRequest{Lost: []string{lost[0].Name().String(), lost[1].Name().String()}})
+		s.check(err)
+		s.Advance(time.Minute)
+
+		retained := s.retained(survivor)
+
+		for _, address := range mirrored {
+			if got, err := s.read(address); !errors.Is(err, segue.ErrProcessLost) {
+				s.t.Errorf("%s has %d pages, %v; want it lost, since %d were acknowledged", address, got, err, s.pages[address])
+			}
+
+			if !slices.ContainsFunc(retained, func(a segue.Address) bool { return a.String() == address }) {
+				s.t.Errorf("the mirror's copy of %s was not retained", address)
+			}
+		}
+	})
 }

@@ -96,6 +96,13 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 
 // setMirrors replaces the former mirrors, also in the table. The lock is held.
 func (m *Machine) setMirrors(all formerMirrors) {
+	// A recovery from quorum loss may have dropped an entry that ended the mirror.
+	maps.DeleteFunc(all, func(id segue.ShardID, f FormerMirror) bool {
+		s := m.table.At(id)
+
+		return s != nil && s.OwnerInc == f.OwnerInc && uint64(s.Epoch) <= m.table.Base.Index
+	})
+
 	m.mirrors.Store(&all)
 	m.table.FormerMirrors = nil
 
