@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,5 +107,33 @@ func TestRecoveryResumesNoOutdatedMirror(t *testing.T) {
 				s.t.Errorf("the mirror's copy of %s was not retained", address)
 			}
 		}
+	})
+}
+
+// The mirror's async copy waits for the owner, and cannot be handed over meanwhile.
+func TestFormerMirrorStopsWhileItsOwnerIsAway(t *testing.T) {
+	simulate(t, stores["async"], func(s *site) {
+		owner, mirror := s.holders(0)
+		spare := &machine{name: "spare"}
+		spare.replaceDisk(s.t.TempDir())
+
+		s.Kill(nodesOf(s.machines)...)
+		s.start(append(s.without(owner), spare)...)
+		s.Advance(time.Minute)
+		mirror.Terminate()
+		s.Advance(30 * time.Second)
+
+		if !mirror.Returned() {
+			s.t.Fatal("the former mirror waits for its drain timeout")
+		}
+
+		if err := mirror.Wait(); err == nil || !strings.Contains(err.Error(), "start it with its data directory") {
+			s.t.Errorf("the former mirror exited with %v; want advice to keep its data directory", err)
+		}
+
+		_, err := s.entry().Admin().ForceLeave(s.t.Context(), owner.Name().String())
+		s.check(err)
+		s.start(mirror)
+		s.wantPages()
 	})
 }

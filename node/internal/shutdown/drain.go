@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/clock"
@@ -59,11 +60,15 @@ func (dr *Drainer) Unavailable() error {
 	return nil
 }
 
-// peersFullTimeout is how long a drain waits for a peer to free memory before it leaves the state on disk instead.
-const peersFullTimeout = 5 * time.Second
+// How long a drain waits before it leaves the state on disk instead.
+const (
+	peersFullTimeout   = 5 * time.Second // for a peer to free memory
+	absentOwnerTimeout = 5 * time.Second // for an owner of which this node is the former mirror
+)
 
 var (
 	errPeersFull = errors.New("all other hosts are low on memory")
+	errCopyKept  = errors.New("this node has the mirror's copy of shards whose owner is absent")
 	errVoteKept  = errors.New("failed to pass on any vote of this node, and the other members may have no quorum without it; " +
 		`start it again with its data directory, or run "segue raft recover" on one of them`)
 )
@@ -81,7 +86,7 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 	defer cancel()
 
 	err := dr.handOver(draining)
-	left := err == nil
+	left, copyKept := err == nil, errors.Is(err, errCopyKept)
 	dr.left, dr.evidence.Successor.Admitted = left, left
 
 	switch {
@@ -97,6 +102,11 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 		dr.Cluster.Table(func(t *ownership.Table) { err = lostBy(t, dr.Cluster.ID(), dr.Cluster.Inc()) })
 	}
 
+	if err == nil && copyKept {
+		err = fmt.Errorf("%w; the copy stays in %s, and until that owner returns the shards may wait for this node: %s",
+			errCopyKept, dr.DataDir, ownership.AwaitAdvice(dr.Cluster.ID()))
+	}
+
 	if err == nil && !left && dr.Cluster.StrandsMembers() {
 		err = errVoteKept
 	}
@@ -105,7 +115,7 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 }
 
 // handOver leaves the cluster. A node with a data directory gives up early if no peer has
-// the memory for its shards.
+// the memory for its shards, or if only a former mirror's copy is left.
 func (dr *Drainer) handOver(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -115,6 +125,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 
 	if dr.DataDir != "" {
 		watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })
+		watcher.Go(func() { cancel(watchAbsentOwners(ctx, dr.Cluster)) })
 	}
 
 	dr.Host.Stopping.Store(true)
@@ -161,6 +172,28 @@ func watchPeerMemory(ctx context.Context, c *cluster.Cluster) error {
 			before, since = owned, time.Now()
 		} else if time.Since(since) >= peersFullTimeout {
 			return errPeersFull
+		}
+	}
+
+	return nil
+}
+
+// watchAbsentOwners returns errCopyKept once this node has been needed only as a former mirror for absentOwnerTimeout.
+// A drain cannot move such a copy. It returns nil when ctx is done.
+func watchAbsentOwners(ctx context.Context, c *cluster.Cluster) error {
+	for since := time.Now(); clock.Pause(ctx, absentOwnerTimeout/20); {
+		only := false
+
+		c.Table(func(t *ownership.Table) {
+			current := *t
+			current.FormerMirrors = nil
+			only = membership.Needed(t, c.ID()) && !membership.Needed(&current, c.ID())
+		})
+
+		if !only {
+			since = time.Now()
+		} else if time.Since(since) >= absentOwnerTimeout {
+			return errCopyKept
 		}
 	}
 
