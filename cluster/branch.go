@@ -52,6 +52,7 @@ type branch struct {
 	mu       sync.Mutex           // guards the fields below
 	diverged map[uint64]time.Time // the runs of other branches, by start token, with their last handshakes
 	rival    segue.NodeID         // the latest of them that had a lease, or zero
+	rivalAt  time.Time            // that handshake
 	agreed   time.Time            // the last handshake with a peer that had a lease in this branch
 	ahead    uint64               // the highest index that a peer of this branch knew to be committed
 	aheadAt  time.Time
@@ -79,7 +80,7 @@ func (b *branch) meet(peer *transport.Intro, s *branchReport) bool {
 		b.diverged[peer.Start] = time.Now()
 
 		if s.Leased {
-			b.rival = peer.Node
+			b.rival, b.rivalAt = peer.Node, time.Now()
 		}
 
 		return true
@@ -144,6 +145,23 @@ func (b *branch) supersededBy() (segue.NodeID, bool) {
 	b.mu.Unlock()
 
 	return rival, !rival.IsZero() && !b.inService()
+}
+
+// mustYield reports whether this node has to give way before it joins. A rival that has stopped holds no node back,
+// because it can no longer record the loss.
+func (b *branch) mustYield() bool {
+	rival, superseded := b.supersededBy()
+	if !superseded {
+		return false
+	}
+
+	b.mu.Lock()
+	recent := time.Since(b.rivalAt) < b.c.cfg.FenceAfter // gossip may not show it yet
+	b.mu.Unlock()
+
+	return recent || slices.ContainsFunc(b.c.gossip.Members(), func(g gossip.Member) bool {
+		return g.Node == rival && g.Status.Live() && b.excludes(g.Start)
+	})
 }
 
 // refusal returns why a connection with a peer of another branch is refused. Control requests pass while either

@@ -92,7 +92,7 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 		return err
 	}
 
-	if _, superseded := j.c.branch.supersededBy(); superseded {
+	if j.c.branch.mustYield() {
 		return errSuperseded
 	}
 

@@ -147,6 +147,38 @@ func TestEstablishedClonesDoNotEndTheCluster(t *testing.T) {
 	}
 }
 
+// The originals restart beside serving clones, which neither take them in nor let them serve.
+func TestOriginalsResumeOnceTheClonesAreGone(t *testing.T) {
+	simulateTrio(t, func(c *trio) {
+		c.Partition(c.nodes[:]...)
+
+		clones := c.clone()
+		clones.boot(0, 1, 2)
+		c.WaitReady(clones.nodes[:]...)
+
+		c.Kill(c.nodes[:]...) // a restart makes the logs diverge
+		c.boot(0, 1, 2)
+		c.settle()
+		c.Kill(c.nodes[:]...)
+		c.Heal()
+
+		c.machines[2] = clones.machines[2] // as a seed
+		c.boot(0)
+		c.Advance(10 * time.Second)
+		c.boot(1)
+		c.Advance(10 * time.Second)
+
+		c.Kill(clones.nodes[:]...)
+		c.Advance(time.Minute)
+		c.WaitReady(c.nodes[0], c.nodes[1])
+
+		c.machines[2] = "c"
+		c.boot(2)
+		c.settle()
+		c.wantIntact()
+	})
+}
+
 func TestAllNodesRestartAtOtherAddresses(t *testing.T) {
 	simulateTrio(t, func(c *trio) {
 		c.Kill(c.nodes[:]...)
