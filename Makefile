@@ -358,7 +358,8 @@ compose: image cookie ## prepare "docker compose up": images, secrets and .env
 	others=$$(sed -E '/^SEGUE_(SECRETS|USER)=/d' "$(ENV_FILE)"); \
 	printf '%s\n' $${others:+"$$others"} "SEGUE_SECRETS=$$SEGUE_SECRETS" "SEGUE_USER=$$SEGUE_USER" >"$(ENV_FILE)"
 	if [ -e $(SEGUE_SECRETS)/gateway-token ] && ! grep -q '^SEGUE_PRODUCTION=' "$(ENV_FILE)"; then \
-	  printf '%s\n' SEGUE_PRODUCTION=true SEGUE_DURABILITY=async SEGUE_GATEWAY_TOKEN_FILE=/run/segue/gateway-token >>"$(ENV_FILE)"; fi
+	  printf '%s\n' SEGUE_PRODUCTION=true SEGUE_GATEWAY_TOKEN_FILE=/run/segue/gateway-token >>"$(ENV_FILE)"; \
+	  grep -q '^SEGUE_DURABILITY=' "$(ENV_FILE)" || echo SEGUE_DURABILITY=async >>"$(ENV_FILE)"; fi
 
 up: compose ## start three nodes of release 1.0.0 in containers
 	$(COMPOSE) up -d
