@@ -191,16 +191,7 @@ func (c *Cluster) rejoins(m *ownership.Member) bool {
 // has evidently ended: its node is rejoining, or the requester has its address. Otherwise two nodes that restart
 // with each other's names would each wait for the other's name to become free.
 func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
-	var holder ownership.Member
-
-	c.machine.View(func(t *ownership.Table) {
-		for _, m := range t.Members {
-			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
-				holder = m
-			}
-		}
-	})
-
+	holder := c.nameHolder(req)
 	if !holder.Durable || (c.leases.Leased(&holder, c.cfg.Clock()) && !c.absences.of(&holder).checkpointed) {
 		return nil
 	}

@@ -80,16 +80,7 @@ func (c *Cluster) mayJoin(req *ownership.Join) error {
 // nameTaken refuses a node whose name belongs to another member that is not fenced. The refusal is permanent only
 // if that member responds under the name.
 func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
-	var holder ownership.Member
-
-	c.machine.View(func(t *ownership.Table) {
-		for _, m := range t.Members {
-			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
-				holder = m
-			}
-		}
-	})
-
+	holder := c.nameHolder(&req)
 	if holder.Node.IsZero() {
 		return nil
 	}
@@ -108,4 +99,17 @@ func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
 
 	return fmt.Errorf("the previous node named %s, node %s, is not responding and has not been fenced yet: %w",
 		req.Name, holder.Node, segue.ErrRetry)
+}
+
+// nameHolder returns another member that has the name that req asks for and is not fenced, or the zero Member.
+func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
+	c.machine.View(func(t *ownership.Table) {
+		for _, m := range t.Members {
+			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
+				holder = m
+			}
+		}
+	})
+
+	return holder
 }

@@ -20,7 +20,7 @@ import (
 const extBranch = "branch"
 
 const (
-	// electionHold is how long a starting node leaves elections to a peer that knows of committed entries that this
+	// How long a starting node leaves elections to a peer that knows of committed entries that this
 	// node lacks. It is bounded because that peer may be unable to lead.
 	electionHold = 10 * time.Second
 	maxDiverged  = 256 // runs that are remembered as belonging to another branch

@@ -10,10 +10,8 @@ import (
 )
 
 const (
-	// withdrawTimeout bounds [Cluster.Withdraw], which delays a checkpoint.
-	withdrawTimeout = time.Second
-	// togetherWithin is how far apart the signals of one stop of all nodes may be.
-	togetherWithin = 500 * time.Millisecond
+	withdrawTimeout = time.Second            // bounds [Cluster.Withdraw], which delays a checkpoint
+	togetherWithin  = 500 * time.Millisecond // how far apart the signals of one stop of all nodes may be
 )
 
 // Withdraw tells the leader that this node has stopped serving for good, and is about to save its copies. The leader

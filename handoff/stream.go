@@ -222,13 +222,7 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 			s.drained()
 		}
 
-		if s.source != nil {
-			s.source.adapt(list)
-		}
-
-		for i := 0; i < len(list) && !l.positions; i++ {
-			list[i].Position = coverage.Position{}
-		}
+		s.adapt(l, list)
 
 		buf = append(buf[:0], raw...)
 
@@ -244,6 +238,19 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 
 		if cap(buf) > 1<<20 {
 			buf = nil
+		}
+	}
+}
+
+// adapt removes from frames what the peer cannot read.
+func (s *stream) adapt(l *resumableConn, list []*Frame) {
+	if s.source != nil {
+		s.source.adapt(list)
+	}
+
+	if !l.positions {
+		for _, f := range list {
+			f.Position = coverage.Position{}
 		}
 	}
 }

@@ -80,6 +80,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodFaultCounts: peer.HandleFrom(n.api.ServeFaultCounts),
 		peer.MethodStalls:      peer.HandleFrom(n.monitor.Serve),
 		peer.MethodFaults:      peer.Handle(n.api.ServeFaults),
+		peer.MethodAbandon:     nil, // only older versions serve it
 		peer.MethodAdmitted:    peer.Handle(n.retainer.ServeAdmitted),
 		peer.MethodRetained:    peer.Handle(n.retainer.Serve),
 		peer.MethodProtection:  peer.Handle(n.serveProtection),

@@ -53,6 +53,7 @@ func (n *Node) recordTakeover(suffix string) error {
 		return nil
 	}
 
+	//nolint:gosec // the path comes from the operator, who is trusted
 	if err := os.WriteFile(filepath.Join(n.cfg.DataDir, takeoverFile), []byte(n.cfg.Takeover+suffix), 0o600); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}

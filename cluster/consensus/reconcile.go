@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -44,15 +43,17 @@ func (s *Store) reconcile(logger *slog.Logger) error {
 // lacksSnapshot returns the error for a history that the usable snapshots do not cover. Raft's store skips a snapshot
 // after any error, so that is damage only if all files can be read.
 func (s *Store) lacksSnapshot(format string, args ...any) error {
-	err := filepath.WalkDir(s.snaps.dir, func(path string, entry fs.DirEntry, err error) error {
+	snapshots := os.DirFS(s.snaps.dir)
+
+	err := fs.WalkDir(snapshots, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			_, err = os.ReadFile(path)
+			_, err = fs.ReadFile(snapshots, path)
 		}
 
 		return err
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the snapshots: %w", err)
+		return fmt.Errorf("read the snapshots in %s: %w", s.snaps.dir, err)
 	}
 
 	return damaged(s.disk.path, format, args...)

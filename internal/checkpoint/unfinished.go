@@ -31,11 +31,14 @@ func (d *Dir) loadUnfinished(name string) {
 	var err error
 
 	u.Inc, err = Each(u.Path, d.node, func(s Shard) { u.Shards = appendUsed(u.Shards, s, false) })
-	if err = u.damage(err); err != nil {
+
+	err = u.damage(err)
+	if err != nil {
 		d.log.Error("checkpoint is damaged", "err", err, "shards_read", len(u.Shards), "copy", u.Path)
 	}
 
-	if u.Damaged = err != nil; !u.Damaged || errors.Is(err, ErrDamaged) {
+	u.Damaged = err != nil
+	if !u.Damaged || errors.Is(err, ErrDamaged) {
 		d.used = append(d.used, u)
 	}
 }

@@ -283,7 +283,9 @@ func TestRestoredMajority(t *testing.T) {
 				c.populate(c.nodes[0])
 				held := c.shardsOn(c.nodes[0])
 
-				if c.Kill(c.nodes[1:]...); tt.survives {
+				c.Kill(c.nodes[1:]...)
+
+				if tt.survives {
 					c.Partition(c.nodes[0])
 				} else {
 					c.Kill(c.nodes[0])

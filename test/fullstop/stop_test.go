@@ -76,8 +76,8 @@ func TestNodesStopAtDifferentSpeeds(t *testing.T) {
 
 func TestSignalsAreSecondsApart(t *testing.T) {
 	simulate(t, "--failover-after 2s", func(s *site) {
-		for _, apart := range []time.Duration{255, 505, 530, 1300, 4000} {
-			s.signalAll(apart * time.Millisecond)
+		for _, millis := range []int{255, 505, 530, 1300, 4000} {
+			s.signalAll(time.Duration(millis) * time.Millisecond)
 			s.MustStop(nodesOf(s.machines)...)
 			s.start(s.machines...)
 			s.wantIntact()

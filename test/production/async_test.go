@@ -51,7 +51,8 @@ func TestReplacingANodeAndItsStoreNeedsNoOperator(t *testing.T) {
 		s.kill(victim)
 
 		cfg := s.configs[victim]
-		cfg.Name, cfg.DataDir, cfg.Expect = "replacement", t.TempDir(), 0
+		cfg.Name, cfg.DataDir = "replacement", t.TempDir()
+		cfg.Expect = 0
 		s.WaitReady(s.launch(cfg))
 
 		if got := s.observe("cart"); got != admin.LosesNothing {

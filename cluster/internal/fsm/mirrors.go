@@ -48,6 +48,34 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		return
 	}
 
+	next := m.remainingMirrors(cmd, r, unserved)
+
+	for i := range r.Changes {
+		c := &r.Changes[i]
+		was, s := c.Before.Mirror, &c.After
+
+		switch {
+		case cmd.Type() == ownership.TypeOpen: // the new session's target may overwrite the former mirror's stored copy
+			delete(next, c.Shard)
+		case was.Session != 0 && s.Mirror.Session == 0 && !m.table.Serves(s.Owner, s.OwnerInc):
+			// A session that is open now leads to the mirror, which has stored each result before the owner got it.
+			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
+		}
+	}
+
+	for _, home := range rejoined {
+		if f := next[home]; f.OwnerInc == m.table.Shards[home].OwnerInc {
+			f.Partial = true
+			next[home] = f
+		}
+	}
+
+	m.setMirrors(next)
+}
+
+// remainingMirrors returns the former mirrors whose proof an entry has not voided. The entry may be the note that an
+// incarnation is unserved. The lock is held.
+func (m *Machine) remainingMirrors(cmd ownership.Command, r *ownership.Result, unserved segue.Incarnation) formerMirrors {
 	resume, resumed := cmd.(ownership.Resume)
 	resumed = resumed && r.Err() == nil
 	aborting := resumed && len(m.table.AbortHandoffs(resume.Node)) > 0
@@ -71,27 +99,7 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		next[id] = f
 	}
 
-	for i := range r.Changes {
-		c := &r.Changes[i]
-		was, s := c.Before.Mirror, &c.After
-
-		switch {
-		case cmd.Type() == ownership.TypeOpen: // the new session's target may overwrite the former mirror's stored copy
-			delete(next, c.Shard)
-		case was.Session != 0 && s.Mirror.Session == 0 && !m.table.Serves(s.Owner, s.OwnerInc):
-			// A session that is open now leads to the mirror, which has stored each result before the owner got it.
-			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
-		}
-	}
-
-	for _, home := range rejoined {
-		if f := next[home]; f.OwnerInc == m.table.Shards[home].OwnerInc {
-			f.Partial = true
-			next[home] = f
-		}
-	}
-
-	m.setMirrors(next)
+	return next
 }
 
 // setMirrors replaces the former mirrors, also in the table. The lock is held.

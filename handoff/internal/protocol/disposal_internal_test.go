@@ -87,13 +87,16 @@ func TestOnlyAnOwnersCopyIsLaterThanItsLoss(t *testing.T) {
 		r := NewReplica(ReplicaConfig{Self: self})
 		v := view.View{Index: 10, Owner: partner, Mirror: self, MirrorSession: 1}
 		r.Applied(v, Moment{}, new(Effects))
-		r.role, r.session.ID, r.compared.differs = c.role, 1, c.differs
+		r.role, r.session.ID = c.role, 1
+		r.compared.differs = c.differs
 
 		if c.role == Owner {
-			v.Owner, v.Mirror, v.MirrorSession = self, view.Peer{}, 0
+			v.Owner = self
+			v.Mirror, v.MirrorSession = view.Peer{}, 0
 		}
 
-		v.Index, v.Unaccepted, v.Accepted = 30, true, c.accepted
+		v.Index = 30
+		v.Unaccepted, v.Accepted = true, c.accepted
 		r.Applied(v, Moment{}, new(Effects))
 
 		if got := KeptCoverage(r).Index; got != c.want {

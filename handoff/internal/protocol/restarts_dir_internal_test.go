@@ -131,7 +131,8 @@ func (s *site) beginRestore(x int) {
 		}
 	}
 
-	if n.restoring = len(d.files) > 0; n.restoring {
+	n.restoring = len(d.files) > 0
+	if n.restoring {
 		d.attempts = append(slices.Clip(d.attempts), n.self.Inc)
 	}
 

@@ -42,7 +42,8 @@ func exploreRestartPlans(t *testing.T, faults int) {
 
 // A node that was given up returns with the only copy of a quarantined process, which the cluster then sends to it as lost.
 func TestReturningNodeRetainsAQuarantinedProcess(t *testing.T) {
-	restartPlan{storage: ownership.StorageLocal, misfit: true, kinds: "c f", faults: 2}.run(t)
+	p := restartPlan{storage: ownership.StorageLocal, misfit: true, kinds: "c f", faults: 2}
+	p.run(t)
 }
 
 func TestExploreRestartsOfThree(t *testing.T) {
@@ -72,7 +73,8 @@ func exploreThree(t *testing.T, plans []restartPlan) {
 	t.Helper()
 
 	for _, p := range plans {
-		p.three, p.pair, p.misfit = true, true, p.strays
+		p.three, p.pair = true, true
+		p.misfit = p.strays
 		p.faults = len(strings.Fields(p.kinds))
 
 		name := fmt.Sprint(p.kinds, ", storage ", p.storage)
@@ -87,8 +89,10 @@ func exploreThree(t *testing.T, plans []restartPlan) {
 	}
 }
 
-func (p restartPlan) run(t *testing.T) {
-	states, complete, violation := exploreRestarts(&p)
+func (p *restartPlan) run(t *testing.T) {
+	t.Helper()
+
+	states, complete, violation := exploreRestarts(p)
 	t.Logf("%d states; complete: %v", states, complete)
 
 	if violation != "" {

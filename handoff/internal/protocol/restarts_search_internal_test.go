@@ -113,7 +113,7 @@ func exploreRestarts(p *restartPlan) (states int, complete bool, violation strin
 		from.check(len(steps) == 0 && len(leader.Decide(from.table(), from.evidence()).Blocked) == 0)
 
 		if from.violation != "" {
-			return len(seen), false, from.violation + ", after" + from.trail.String()
+			return len(seen), false, from.violation + ", after" + from.String()
 		}
 
 		for _, step := range append(steps, from.disturbances()...) {
@@ -182,7 +182,9 @@ type siteEncoder struct {
 }
 
 func (e *siteEncoder) position(p coverage.Position) {
-	if e.flags(p.Known()); p.Known() {
+	e.flags(p.Known())
+
+	if p.Known() {
 		e.positions = append(e.positions, p)
 	}
 }
@@ -278,7 +280,9 @@ func (s *site) encodeDir(e *siteEncoder, x int) {
 }
 
 func (e *siteEncoder) saved(shard checkpoint.Shard) {
-	if e.coverage(shard.Coverage); shard.Coverage == nil {
+	e.coverage(shard.Coverage)
+
+	if shard.Coverage == nil {
 		return
 	}
 

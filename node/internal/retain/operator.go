@@ -155,8 +155,8 @@ func shelvedOn(m *ownership.Member, kinds map[string]uint64) (list []admin.Shelv
 func group(m *ownership.Member, files []File) (copies []listing) {
 	slices.SortFunc(files, func(a, b File) int { return cmp.Or(cmp.Compare(a.copyID(), b.copyID()), b.Written.Compare(a.Written)) })
 
-	for i, f := range files {
-		if i == 0 || f.copyID() != files[i-1].copyID() {
+	for _, f := range files {
+		if len(copies) == 0 || f.copyID() != copies[len(copies)-1].ID {
 			copies = append(copies, listing{Copy: admin.Copy{ID: f.copyID(), Node: m.Name, NodeID: m.Node, Written: f.Written}})
 		}
 

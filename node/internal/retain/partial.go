@@ -42,7 +42,9 @@ func (s *Service) recoverPartial() error {
 	}
 
 	count, err := backupfile.Salvage(out)
-	if err = errors.Join(err, out.Close()); err == nil && count == 0 {
+	err = errors.Join(err, out.Close())
+
+	if err == nil && count == 0 {
 		s.removePartial(disposal.Evidence{Copy: disposal.Copy{Empty: true}})
 
 		return nil

@@ -142,8 +142,10 @@ func (s *Service) sweepFile(ctx context.Context, f *file, next Successors, newer
 		return err
 	}
 
+	newer[f.Path] = p
+
 	// A loss that was recorded during the comparison needs an acceptance of its own.
-	if newer[f.Path] = p; p == nil {
+	if p == nil {
 		next = s.Successors(ctx, f.Shards)
 	} else {
 		home := segue.ShardOf(p.addr, s.Cluster.Shards())

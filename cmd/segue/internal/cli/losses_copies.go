@@ -83,8 +83,13 @@ func (a *app) copyTable(copies []admin.Copy) string {
 	}
 
 	t := &render.Table{Columns: []render.Column{
-		{Name: "COPY"}, {Name: "NODE"}, {Name: "SHARDS", Right: true}, {Name: "NEWEST FOR"},
-		{Name: "SIZE", Right: true}, {Name: "AGE"}, {Name: "FILES"},
+		{Name: "COPY"},
+		{Name: "NODE"},
+		{Name: "SHARDS", Right: true},
+		{Name: "NEWEST FOR"},
+		{Name: "SIZE", Right: true},
+		{Name: "AGE"},
+		{Name: "FILES"},
 	}}
 
 	for _, c := range copies {
