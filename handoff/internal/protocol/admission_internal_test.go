@@ -78,8 +78,8 @@ func TestProcessDroppedOnEachWayIn(t *testing.T) {
 	const (
 		local, shared = ownership.StorageLocal, ownership.StorageShared
 
-		takeover = "B DROPS the victim; A CRASHES; A is fenced; recover"
-		saved    = "A STOPS; A LOSES the saved victim"
+		takeover = "B DROPS the victim; A CRASHES; A expires; recover"
+		saved    = "A STOPS without a drain; A LOSES the saved victim"
 		stored   = "A CRASHES; A LOSES the saved victim"
 	)
 
@@ -96,10 +96,10 @@ func TestProcessDroppedOnEachWayIn(t *testing.T) {
 		"recovery, shared store":    {plan: restartPlan{storage: shared}, script: takeover, intact: true},
 		"mirror":                    {plan: restartPlan{pair: true}, script: "commit; " + takeover},
 		"mirror, shared store":      {plan: restartPlan{pair: true, storage: shared}, script: "commit; " + takeover, intact: true},
-		"reassignment":              {script: "A CRASHES; A is fenced; reassign"},
+		"reassignment":              {script: "A CRASHES; A expires; reassign"},
 		"checkpoint":                {script: saved},
 		"embedded store":            {plan: restartPlan{storage: local}, script: stored},
-		"shared store":              {plan: restartPlan{storage: shared}, script: stored + "; A is fenced"},
+		"shared store":              {plan: restartPlan{storage: shared}, script: stored + "; A expires"},
 		"quarantine begins":         {plan: restartPlan{misfit: true}, script: "(quarantine); A DROPS the victim"},
 		"quarantine, checkpoint":    {plan: restartPlan{misfit: true}, script: "commit; " + saved},
 		"quarantine, embedded":      {plan: restartPlan{misfit: true, storage: local}, script: "commit; " + stored},
@@ -108,7 +108,7 @@ func TestProcessDroppedOnEachWayIn(t *testing.T) {
 		"quarantine ends by a move": {plan: restartPlan{misfit: true}, script: "commit; (commit); B DROPS the victim"},
 		"former mirror": {
 			plan:   restartPlan{pair: true, storage: local},
-			script: "commit; A CRASHES; B CRASHES; B LOSES the saved victim; B restarts; A is fenced; reassign",
+			script: "commit; A CRASHES; B CRASHES; B LOSES the saved victim; B restarts; A expires; reassign",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
