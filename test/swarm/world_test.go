@@ -364,6 +364,11 @@ func (l runLog) Write(line []byte) (int, error) {
 		return len(line), nil
 	}
 
+	// The repair of a mismatch would hide its cause from every other rule.
+	if bytes.Contains(line, []byte("copies of a shard differ")) {
+		l.journal.violatef("equal copies", "%s", bytes.TrimSpace(line))
+	}
+
 	l.journal.mu.Lock()
 	defer l.journal.mu.Unlock()
 
