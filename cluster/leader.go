@@ -269,7 +269,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := append(succession.NoteRestores(t), absent.Transfers...); len(cmds) > 0 {
+	if cmds := slices.Concat(succession.NoteRestores(t), absent.Notes, absent.Transfers); len(cmds) > 0 {
 		return cmds
 	}
 

@@ -83,6 +83,8 @@ type RetainedShard struct {
 	Durable bool          `json:"durable,omitempty"` // it was complete in a store
 	// Position is the last write that the copy has. It is unknown in the files of Segue 0.5.0.
 	Position coverage.Position `json:"position,omitzero"`
+	// Ahead is set if the shard resumed from an earlier position without a loss record. Only an operator discards such a copy.
+	Ahead bool `json:"ahead,omitempty"`
 }
 
 // A Loss lists the processes that one shard had lost when the backup began, if no operator had accepted that loss.

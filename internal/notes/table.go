@@ -93,6 +93,11 @@ var (
 	Restoring = PerIncarnation[bool]{declare(
 		Spec{Key: "restoring/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
+	// Resumed holds the shards that an incarnation resumed without a comparison with their former mirror, which then
+	// keeps its copy if that is ahead. A leader of Segue 0.5.0 writes none.
+	Resumed = PerIncarnation[Resumption]{declare(
+		Spec{Key: "resumed/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[Resumption]())}
+
 	// Unserved states that a suspended incarnation got no lease after its last Resume, which only let the leader abort
 	// its handoffs. Its former mirrors therefore stay valid. Only the entry counts, not the stored note.
 	Unserved = PerIncarnation[Marker]{declare(

@@ -137,3 +137,48 @@ func TestFormerMirrorStopsWhileItsOwnerIsAway(t *testing.T) {
 		s.wantPages()
 	})
 }
+
+// The snapshot is so recent that the log shows no later commit of the owner's store.
+func TestLateMirrorKeepsWhatARestoredOwnerLacks(t *testing.T) {
+	simulate(t, stores["sync"], func(s *site) {
+		owner, mirror := s.holders(0)
+		snapshot := s.copyDisk(owner)
+
+		s.write(0, addPages{Count: 1})
+		s.Kill(nodesOf(s.machines)...)
+		owner.replaceDisk(snapshot)
+		s.returnLate(mirror)
+
+		address := addressOf(0).String()
+		if got, err := s.read(address); got != s.pages[address]-1 || err != nil {
+			s.t.Fatalf("%s has %d pages, %v; want its owner to resume without the last write", address, got, err)
+		}
+
+		all, err := s.entry().Admin().Copies(s.t.Context())
+		if err != nil || len(all.Copies) != 1 || !slices.Equal(all.Copies[0].Shards, []segue.ShardID{segue.ShardOf(addressOf(0), shards)}) {
+			s.t.Fatalf("Copies() = %+v, %v; want one, of the shard of %s", all, err, address)
+		}
+
+		if !slices.Contains(s.retained(mirror), addressOf(0)) {
+			s.t.Errorf("the retained copy of the mirror lacks %s", address)
+		}
+	})
+}
+
+func TestLateMirrorDeletesAnEqualCopy(t *testing.T) {
+	simulate(t, stores["sync"], func(s *site) {
+		_, mirror := s.holders(0)
+
+		s.Kill(nodesOf(s.machines)...)
+		s.returnLate(mirror)
+		s.wantIntact()
+	})
+}
+
+// returnLate starts all machines, one of them after the others have resumed its shards.
+func (s *site) returnLate(late *machine) {
+	s.start(s.without(late)...)
+	s.Advance(time.Minute)
+	s.start(late)
+	s.Advance(15 * time.Minute)
+}

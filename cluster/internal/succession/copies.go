@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 // A prospect says whether a node can resume a shard from its disk.
@@ -84,6 +85,25 @@ func (d *decider) mayBeOutdone(o *orphan, mirrored prospect) bool {
 	}
 
 	return mirrored == announced && !own.Final && o.known.Orphaned < d.ev.ReleaseWait
+}
+
+// noteUncompared records the position from which an owner resumes, if its former mirror may return with a later one.
+// A final copy has all acknowledged writes, and a doubtful one records a loss, which keeps the mirror's copy.
+func (d *decider) noteUncompared(o *orphan) {
+	own, described := d.ev.Members[o.Owner].Offer.Standings[o.id]
+	if !described || own.Final || own.Doubtful || o.known.FormerMirror.IsZero() {
+		return
+	}
+
+	inc := d.t.Members[o.Owner].Inc
+
+	list, begun := d.resumed[inc]
+	if !begun {
+		list = notes.Resumed.Of(inc).Read(d.t).Value
+	}
+
+	list.Add(o.id, own.Position.Epoch, own.Position.Writes)
+	d.resumed[inc] = list
 }
 
 // admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's.

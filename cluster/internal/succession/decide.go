@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
@@ -21,6 +22,8 @@ type Decision struct {
 	Fences []ownership.Command
 	// Reserved lists those of the expired members whose shards will wait for them.
 	Reserved []segue.NodeID
+	// Notes must precede the Transfers. See [notes.Resumed].
+	Notes []ownership.Command
 	// Transfers give shards new owners. They are independent of each other.
 	Transfers []ownership.Command
 	// Blocked lists the shards whose heir, the target of an open session, may lack processes that the owner has
@@ -31,7 +34,7 @@ type Decision struct {
 // Decide returns the commands that follow from the table and the evidence. Call it again after they are applied,
 // because further steps may follow.
 func Decide(t *ownership.Table, ev *Evidence) Decision {
-	d := decider{t: t, ev: ev, load: placement.LoadOf(t)}
+	d := decider{t: t, ev: ev, load: placement.LoadOf(t), resumed: map[segue.Incarnation]notes.Resumption{}}
 
 	for _, id := range sorted(t.Members) {
 		if reason := ev.Members[id].Expired; reason != "" && !t.Members[id].Fenced {
@@ -43,6 +46,11 @@ func Decide(t *ownership.Table, ev *Evidence) Decision {
 		if !s.Owner.IsZero() && !t.Serves(s.Owner, s.OwnerInc) {
 			d.succeed(&orphan{Shard: s, id: id, known: ev.Shards[id]})
 		}
+	}
+
+	for _, inc := range slices.Sorted(maps.Keys(d.resumed)) {
+		write, _ := notes.Resumed.Of(inc).Read(t).Commands(d.resumed[inc]) // a Resumption limits its own size
+		d.Notes = append(d.Notes, write...)
 	}
 
 	if len(d.cancelled) > 0 {
@@ -64,6 +72,7 @@ type decider struct {
 	ev        *Evidence
 	load      placement.Load
 	cancelled []ownership.Move
+	resumed   map[segue.Incarnation]notes.Resumption
 }
 
 // An orphan is a shard whose owner is suspended, fenced or replaced by a newer incarnation.
@@ -144,7 +153,10 @@ func (d *decider) reassign(o *orphan) {
 
 	switch {
 	case own == offered && d.mayBeOutdone(o, mirrored):
-	case own == offered && (mirrored != offered || !d.mirrorIsBetter(o)):
+	case own == offered && mirrored != offered:
+		d.noteUncompared(o)
+		d.give(o, o.Owner, 0)
+	case own == offered && !d.mirrorIsBetter(o):
 		d.give(o, o.Owner, 0)
 	case own == announced:
 	case mirrored == offered && (own == offered || d.admitsMirror(o, own)):

@@ -57,7 +57,12 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 
 	e.Copy = held
 
-	w.Cluster.Table(func(t *ownership.Table) { e.Successor = retain.Logged(t, j.Home) })
+	at, _ := w.lastWrite(ctx, j.Home) // without it, the other evidence decides
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		e.Successor = retain.Logged(t, j.Home)
+		e.Successor.Older = retain.Ahead(t, j.Home, held, at)
+	})
 
 	// A load makes this node the owner, without a successor. Only an operator can then give the copy up.
 	e.Successor.Admitted = e.Successor.Admitted && (j.Op != handoff.WriteLoad || e.Successor.Lacks(held))
@@ -66,8 +71,7 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 		return proof, nil
 	}
 
-	at, _ := w.lastWrite(ctx, j.Home) // without it, the copy is retained all the same
-	shards := []backupfile.RetainedShard{{Shard: j.Home, Since: held.Since, Durable: held.Durable, Position: at}}
+	shards := []backupfile.RetainedShard{{Shard: j.Home, Since: held.Since, Durable: held.Durable, Position: at, Ahead: e.Successor.Older}}
 
 	var saved retain.Saved
 

@@ -163,7 +163,10 @@ func (s *Service) sweepFile(ctx context.Context, f *file, next Successors, newer
 func judge(shards []backupfile.RetainedShard, listed uint64, next Successors) (_ disposal.Proof, needed []backupfile.RetainedShard) {
 	for _, shard := range shards {
 		held := disposal.Copy{Durable: shard.Durable, Since: shard.Since, Listed: listed}
-		if !disposal.Judge(disposal.Evidence{Copy: held, Successor: next[shard.Shard]}).Valid() {
+		successor := next[shard.Shard]
+		successor.Older = successor.Older || shard.Ahead
+
+		if !disposal.Judge(disposal.Evidence{Copy: held, Successor: successor}).Valid() {
 			needed = append(needed, shard)
 		}
 	}

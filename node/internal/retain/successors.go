@@ -10,7 +10,9 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
@@ -38,6 +40,18 @@ func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 		Lost:     lastLoss(t, id),
 		Index:    t.Index,
 	}
+}
+
+// Ahead reports whether a shard has resumed without writes that a stored copy has. They may have been acknowledged,
+// if the owner's disk was restored from a snapshot.
+func Ahead(t *ownership.Table, id segue.ShardID, held disposal.Copy, at coverage.Position) bool {
+	for inc, resumed := range notes.Resumed.All(t) {
+		if held.Since < uint64(inc) && uint64(at.Epoch) < uint64(inc) && resumed.Lacks(id, at.Epoch, at.Writes) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // lastLoss returns a Raft index by which all losses of a shard were recorded, or 0.
