@@ -10,7 +10,7 @@ import (
 // maxResumedPositions keeps a [Resumption] within the size of a note.
 const maxResumedPositions = 100
 
-// A Resumption lists the shards that an owner resumed from its store while their former mirror was away.
+// A Resumption lists the shards that a node resumed from its store while their other copy was away.
 type Resumption struct {
 	// Shards has one bit for each shard, in the order of [big.Int.Bytes].
 	Shards []byte `json:"shards"`

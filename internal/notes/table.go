@@ -93,8 +93,8 @@ var (
 	Restoring = PerIncarnation[bool]{declare(
 		Spec{Key: "restoring/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
-	// Resumed holds the shards that an incarnation resumed without a comparison with their former mirror, which then
-	// keeps its copy if that is ahead. A leader of Segue 0.5.0 writes none.
+	// Resumed holds the shards that an incarnation resumed without a comparison with their other copy, which is then
+	// retained if it is ahead. A leader of Segue 0.5.0 writes none.
 	Resumed = PerIncarnation[Resumption]{declare(
 		Spec{Key: "resumed/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[Resumption]())}
 

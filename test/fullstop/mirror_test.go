@@ -138,31 +138,45 @@ func TestFormerMirrorStopsWhileItsOwnerIsAway(t *testing.T) {
 	})
 }
 
-// The snapshot is so recent that the log shows no later commit of the owner's store.
 func TestLateMirrorKeepsWhatARestoredOwnerLacks(t *testing.T) {
 	simulate(t, stores["sync"], func(s *site) {
 		owner, mirror := s.holders(0)
-		snapshot := s.copyDisk(owner)
-
-		s.write(0, addPages{Count: 1})
-		s.Kill(nodesOf(s.machines)...)
-		owner.replaceDisk(snapshot)
-		s.returnLate(mirror)
-
-		address := addressOf(0).String()
-		if got, err := s.read(address); got != s.pages[address]-1 || err != nil {
-			s.t.Fatalf("%s has %d pages, %v; want its owner to resume without the last write", address, got, err)
-		}
-
-		all, err := s.entry().Admin().Copies(s.t.Context())
-		if err != nil || len(all.Copies) != 1 || !slices.Equal(all.Copies[0].Shards, []segue.ShardID{segue.ShardOf(addressOf(0), shards)}) {
-			s.t.Fatalf("Copies() = %+v, %v; want one, of the shard of %s", all, err, address)
-		}
-
-		if !slices.Contains(s.retained(mirror), addressOf(0)) {
-			s.t.Errorf("the retained copy of the mirror lacks %s", address)
-		}
+		s.wantLateCopyRetained(owner, mirror)
 	})
+}
+
+func TestLateOwnerKeepsWhatARestoredMirrorLacks(t *testing.T) {
+	simulate(t, stores["sync"], func(s *site) {
+		owner, mirror := s.holders(0)
+		s.wantLateCopyRetained(mirror, owner)
+	})
+}
+
+// wantLateCopyRetained restores one holder of the first journal from a snapshot, and starts the other late. The
+// snapshot is so recent that the log shows no later commit of its store.
+func (s *site) wantLateCopyRetained(restored, late *machine) {
+	s.t.Helper()
+
+	snapshot := s.copyDisk(restored)
+
+	s.write(0, addPages{Count: 1})
+	s.Kill(nodesOf(s.machines)...)
+	restored.replaceDisk(snapshot)
+	s.returnLate(late)
+
+	address := addressOf(0).String()
+	if got, err := s.read(address); got != s.pages[address]-1 || err != nil {
+		s.t.Fatalf("%s has %d pages, %v; want it to resume without the last write", address, got, err)
+	}
+
+	all, err := s.entry().Admin().Copies(s.t.Context())
+	if err != nil || len(all.Copies) != 1 || !slices.Equal(all.Copies[0].Shards, []segue.ShardID{segue.ShardOf(addressOf(0), shards)}) {
+		s.t.Fatalf("Copies() = %+v, %v; want one, of the shard of %s", all, err, address)
+	}
+
+	if !slices.Contains(s.retained(late), addressOf(0)) {
+		s.t.Errorf("the retained copy of the late node lacks %s", address)
+	}
 }
 
 func TestLateMirrorDeletesAnEqualCopy(t *testing.T) {

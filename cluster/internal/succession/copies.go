@@ -3,6 +3,7 @@ package succession
 import (
 	"slices"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/notes"
@@ -87,15 +88,15 @@ func (d *decider) mayBeOutdone(o *orphan, mirrored prospect) bool {
 	return mirrored == announced && !own.Final && o.known.Orphaned < d.ev.ReleaseWait
 }
 
-// noteUncompared records the position from which an owner resumes, if its former mirror may return with a later one.
-// A final copy has all acknowledged writes, and a doubtful one records a loss, which keeps the mirror's copy.
-func (d *decider) noteUncompared(o *orphan) {
-	own, described := d.ev.Members[o.Owner].Offer.Standings[o.id]
+// noteUncompared records the position from which the owner or the former mirror resumes, since the other may return
+// with a later one. A final copy has all acknowledged writes, and a doubtful one records a loss, which keeps the other.
+func (d *decider) noteUncompared(o *orphan, node segue.NodeID) {
+	own, described := d.ev.Members[node].Offer.Standings[o.id]
 	if !described || own.Final || own.Doubtful || o.known.FormerMirror.IsZero() {
 		return
 	}
 
-	inc := d.t.Members[o.Owner].Inc
+	inc := d.t.Members[node].Inc
 
 	list, begun := d.resumed[inc]
 	if !begun {

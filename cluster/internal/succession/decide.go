@@ -154,12 +154,15 @@ func (d *decider) reassign(o *orphan) {
 	switch {
 	case own == offered && d.mayBeOutdone(o, mirrored):
 	case own == offered && mirrored != offered:
-		d.noteUncompared(o)
+		d.noteUncompared(o, o.Owner)
 		d.give(o, o.Owner, 0)
 	case own == offered && !d.mirrorIsBetter(o):
 		d.give(o, o.Owner, 0)
 	case own == announced:
-	case mirrored == offered && (own == offered || d.admitsMirror(o, own)):
+	case mirrored == offered && own == offered:
+		d.give(o, o.known.FormerMirror, 0)
+	case mirrored == offered && d.admitsMirror(o, own):
+		d.noteUncompared(o, o.known.FormerMirror)
 		d.give(o, o.known.FormerMirror, 0)
 	case own == awaited:
 		d.releaseUnused(o)

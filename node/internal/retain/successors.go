@@ -43,7 +43,7 @@ func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 }
 
 // Ahead reports whether a shard has resumed without writes that a stored copy has. They may have been acknowledged,
-// if the owner's disk was restored from a snapshot.
+// if it resumed from a disk that was restored from a snapshot.
 func Ahead(t *ownership.Table, id segue.ShardID, held disposal.Copy, at coverage.Position) bool {
 	for inc, resumed := range notes.Resumed.All(t) {
 		if held.Since < uint64(inc) && uint64(at.Epoch) < uint64(inc) && resumed.Lacks(id, at.Epoch, at.Writes) {
