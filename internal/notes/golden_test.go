@@ -124,7 +124,7 @@ func samples() []sample {
 		sampleOf("replaceable_again", replaceable, notes.Replaceable.Of(15), true).after(0, "store/replaceable/15", 2),
 		sampleOf("reserving", "reserving/{inc}", notes.Reserving.Of(15), true),
 		sampleOf("restoring", "restoring/{inc}", notes.Restoring.Of(15), true),
-		sampleOf("resumed", "resumed/{inc}", notes.Resumed.Of(15), notes.Resumption{Shards: []byte{8}, From: map[segue.ShardID][2]uint64{3: {9, 2}}}),
+		sampleOf("resumed", "resumed/{inc}", notes.Resumed.Of(15), notes.Resumption{3: {Epoch: 9, Writes: 2}, 70: {Epoch: 300, Writes: 1}}),
 		sampleOf("unserved", "unserved/{inc}", notes.Unserved.Of(15), notes.Marker{}),
 		sampleOf("overdue", "overdue/{inc}", notes.Overdue.Of(15), true),
 		sampleOf("failover", "failover/{inc}", notes.Failover.Of(15), notes.FailoverTimes{Setting: 2 * time.Second, Wait: 5 * time.Second}),

@@ -1,42 +1,76 @@
 package notes
 
 import (
+	"encoding/base64"
+	"encoding/binary"
+	"maps"
 	"math/big"
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// maxResumedPositions keeps a [Resumption] within the size of a note.
-const maxResumedPositions = 100
+// A Resumption has the shards that a node resumed from its store while their other copy was away.
+type Resumption map[segue.ShardID]LastWrite
 
-// A Resumption lists the shards that a node resumed from its store while their other copy was away.
-type Resumption struct {
-	// Shards has one bit for each shard, in the order of [big.Int.Bytes].
-	Shards []byte `json:"shards"`
-	// From has the epoch and the writes of the position from which a shard resumed. A shard without an entry counts
-	// as resumed from before any write.
-	From map[segue.ShardID][2]uint64 `json:"from"`
+// A LastWrite is the position of the copy from which a shard resumed. The zero value precedes all writes.
+type LastWrite struct {
+	Epoch  segue.Epoch
+	Writes uint64
 }
 
-// Add lists a shard, with the position from which it resumes.
-func (r *Resumption) Add(id segue.ShardID, epoch segue.Epoch, writes uint64) {
-	if r.From == nil {
-		r.From = map[segue.ShardID][2]uint64{}
+// resumptionCodec encodes a bitmap of the shards, a space, and their positions as varints. Positions that do not fit
+// are omitted and read as zero, which keeps the other copy.
+func resumptionCodec() codec[Resumption] {
+	return codec[Resumption]{encode: encodeResumption, decode: decodeResumption}
+}
+
+func encodeResumption(r Resumption) (string, error) {
+	var (
+		bits   big.Int
+		packed []byte
+	)
+
+	for _, id := range slices.Sorted(maps.Keys(r)) {
+		bits.SetBit(&bits, int(id), 1)
+		packed = binary.AppendUvarint(binary.AppendUvarint(packed, uint64(r[id].Epoch)), r[id].Writes)
 	}
 
-	r.Shards = new(big.Int).SetBit(r.bits(), int(id), 1).Bytes()
+	head := bits.Text(big.MaxBase) + " "
+	room := base64.RawStdEncoding.DecodedLen(ownership.MaxNoteLen - len(head))
 
-	if len(r.From) < maxResumedPositions {
-		r.From[id] = [2]uint64{uint64(epoch), writes}
+	return head + base64.RawStdEncoding.EncodeToString(packed[:min(len(packed), room)]), nil
+}
+
+func decodeResumption(_ int, text string) (Resumption, bool) {
+	head, tail, _ := strings.Cut(text, " ")
+	bits, ok := new(big.Int).SetString(head, big.MaxBase)
+
+	packed, err := base64.RawStdEncoding.DecodeString(tail)
+	if !ok || err != nil {
+		return nil, false
 	}
+
+	r := Resumption{}
+
+	for id := range segue.ShardID(min(bits.BitLen(), ownership.MaxShards)) {
+		if bits.Bit(int(id)) == 1 {
+			r[id], packed = cutLastWrite(packed)
+		}
+	}
+
+	return r, true
 }
 
-// Lacks reports whether a shard may have resumed without writes that an earlier copy at the given position has.
-func (r *Resumption) Lacks(id segue.ShardID, epoch segue.Epoch, writes uint64) bool {
-	from := r.From[id]
+func cutLastWrite(packed []byte) (_ LastWrite, rest []byte) {
+	epoch, n := binary.Uvarint(packed)
+	writes, m := binary.Uvarint(packed[max(n, 0):])
 
-	return r.bits().Bit(int(id)) == 1 && slices.Compare(from[:], []uint64{uint64(epoch), writes}) < 0
+	if n <= 0 || m <= 0 {
+		return LastWrite{}, nil
+	}
+
+	return LastWrite{Epoch: segue.Epoch(epoch), Writes: writes}, packed[n+m:]
 }
-
-func (r *Resumption) bits() *big.Int { return new(big.Int).SetBytes(r.Shards) }

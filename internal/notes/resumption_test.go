@@ -1,42 +1,41 @@
 package notes_test
 
 import (
-	"math"
 	"testing"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-func TestResumptionOfAllShards(t *testing.T) {
+func TestResumptionOmitsPositionsThatDoNotFit(t *testing.T) {
 	t.Parallel()
 
-	var r notes.Resumption
-
-	from := coverage.Position{Epoch: math.MaxUint32 / 8, Writes: math.MaxUint32 / 8}
+	from := notes.LastWrite{Epoch: 1_000_000, Writes: 100_000_000}
+	all := notes.Resumption{}
 
 	for id := range segue.ShardID(ownership.MaxShards - 1) {
-		r.Add(id+1, from.Epoch, from.Writes)
+		all[id+1] = from
 	}
 
-	if cmds, err := notes.Resumed.Of(1).Read(&ownership.Table{}).Commands(r); len(cmds) != 1 || err != nil {
-		t.Errorf("Commands() = %d commands, %v; want one", len(cmds), err)
+	key := notes.Resumed.Of(1)
+
+	cmds, err := key.Read(&ownership.Table{}).Commands(all)
+	if len(cmds) != 1 || err != nil {
+		t.Fatalf("Commands() = %d commands, %v; want one", len(cmds), err)
 	}
 
-	for name, c := range map[string]struct {
-		id   segue.ShardID
-		at   coverage.Position
-		want bool
-	}{
-		"not resumed":      {0, from.Next(from.Epoch), false},
-		"equal":            {1, from, false},
-		"ahead":            {1, from.Next(from.Epoch), true},
-		"position omitted": {ownership.MaxShards - 1, from, true},
-	} {
-		if got := r.Lacks(c.id, c.at.Epoch, c.at.Writes); got != c.want {
-			t.Errorf("%s: Lacks() = %t, want %t", name, got, c.want)
+	write, _ := cmds[0].(ownership.RolloutAdvance)
+	table := &ownership.Table{Notes: []ownership.Note{{Key: write.Request, Version: 1, Value: write.Message}}}
+
+	got := key.Read(table).Value
+	if len(got) != len(all) {
+		t.Fatalf("the note has %d shards, want %d", len(got), len(all))
+	}
+
+	for id, at := range got {
+		if id == 0 || (at != from && (id <= 300 || at != notes.LastWrite{})) {
+			t.Errorf("shard %d resumed from %+v, want %+v or, after 300 shards, zero", id, at, from)
 		}
 	}
 }

@@ -96,7 +96,7 @@ var (
 	// Resumed holds the shards that an incarnation resumed without a comparison with their other copy, which is then
 	// retained if it is ahead. A leader of Segue 0.5.0 writes none.
 	Resumed = PerIncarnation[Resumption]{declare(
-		Spec{Key: "resumed/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[Resumption]())}
+		Spec{Key: "resumed/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, resumptionCodec())}
 
 	// Unserved states that a suspended incarnation got no lease after its last Resume, which only let the leader abort
 	// its handoffs. Its former mirrors therefore stay valid. Only the entry counts, not the stored note.

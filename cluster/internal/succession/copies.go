@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -74,7 +75,7 @@ func (d *decider) mirrorIsBetter(o *orphan) bool {
 	own, mirrored := d.standings(o)
 	_, described := d.ev.Members[o.Owner].Offer.Standings[o.id]
 
-	return described && !o.known.PartialMirror && mirrored.Better(own)
+	return described && mirrored.Better(own)
 }
 
 // mayBeOutdone reports whether the owner's offer waits for that of a former mirror with the given prospect. A copy that
@@ -98,13 +99,12 @@ func (d *decider) noteUncompared(o *orphan, node segue.NodeID) {
 
 	inc := d.t.Members[node].Inc
 
-	list, begun := d.resumed[inc]
-	if !begun {
-		list = notes.Resumed.Of(inc).Read(d.t).Value
+	if d.resumed[inc] == nil {
+		d.resumed[inc] = notes.Resumption{}
+		maps.Copy(d.resumed[inc], notes.Resumed.Of(inc).Read(d.t).Value)
 	}
 
-	list.Add(o.id, own.Position.Epoch, own.Position.Writes)
-	d.resumed[inc] = list
+	d.resumed[inc][o.id] = notes.LastWrite(own.Position)
 }
 
 // admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's.

@@ -49,7 +49,7 @@ func Decide(t *ownership.Table, ev *Evidence) Decision {
 	}
 
 	for _, inc := range slices.Sorted(maps.Keys(d.resumed)) {
-		write, _ := notes.Resumed.Of(inc).Read(t).Commands(d.resumed[inc]) // a Resumption limits its own size
+		write, _ := notes.Resumed.Of(inc).Read(t).Commands(d.resumed[inc]) // a Resumption always encodes
 		d.Notes = append(d.Notes, write...)
 	}
 
@@ -153,7 +153,7 @@ func (d *decider) reassign(o *orphan) {
 
 	switch {
 	case own == offered && d.mayBeOutdone(o, mirrored):
-	case own == offered && mirrored != offered:
+	case own == offered && (mirrored != offered || o.known.PartialMirror):
 		d.noteUncompared(o, o.Owner)
 		d.give(o, o.Owner, 0)
 	case own == offered && !d.mirrorIsBetter(o):

@@ -46,7 +46,9 @@ func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 // if it resumed from a disk that was restored from a snapshot.
 func Ahead(t *ownership.Table, id segue.ShardID, held disposal.Copy, at coverage.Position) bool {
 	for inc, resumed := range notes.Resumed.All(t) {
-		if held.Since < uint64(inc) && uint64(at.Epoch) < uint64(inc) && resumed.Lacks(id, at.Epoch, at.Writes) {
+		earlier := max(held.Since, uint64(at.Epoch)) < uint64(inc)
+
+		if from, listed := resumed[id]; listed && earlier && coverage.Position(from).Compare(at) < 0 {
 			return true
 		}
 	}
