@@ -104,7 +104,7 @@ func render(t *testing.T, upgrade bool, values ...string) []object {
 
 	args := append([]string{
 		"-name=counters", "-upgrade=" + strconv.FormatBool(upgrade), "../../deploy/helm/segue",
-		"production=true", // the replay has no cluster in which an upgrade could look it up
+		"production=true,settings.durability=async", // the replay has no cluster in which an upgrade could look them up
 		"gateway.token=false,env[0].name=SEGUE_GATEWAY_TOKEN,env[0].value=" + gatewayToken,
 	}, values...)
 
