@@ -102,6 +102,10 @@ func (c *Cluster) lead(ctx context.Context) {
 	}
 }
 
+// leadsWithLog reports whether this node leads and has applied the entries of all former leaders. Before that, a
+// restarted node's table and Raft configuration may lack any member.
+func (c *Cluster) leadsWithLog() bool { return c.raft.IsLeader() && c.leases.Leading() }
+
 // applyEarlierTerms waits until all entries of former leaders are applied, which must precede any decision. A slow
 // disk can outlast one attempt without ending the leadership. It reports false if ctx ends first.
 func (c *Cluster) applyEarlierTerms(ctx context.Context) bool {

@@ -318,7 +318,7 @@ func (c *Cluster) drained(ctx context.Context) error {
 // replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
 // holds nothing and is draining, which prevents new assignments.
 func (c *Cluster) release(node segue.NodeID, inc segue.Incarnation) (*leaveBody, error) {
-	if !c.raft.IsLeader() {
+	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 

@@ -150,7 +150,7 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 // remove handles [Cluster.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
 // out of Raft's configuration yet.
 func (c *Cluster) remove(node segue.NodeID) (*bool, error) {
-	if !c.raft.IsLeader() {
+	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 

@@ -3,8 +3,11 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
@@ -57,5 +60,53 @@ func TestRemoveServer(t *testing.T) {
 		}
 
 		poll(t, "one voter is left, since two tolerate no more", func() bool { return voters(stays) == 1 })
+	})
+}
+
+// A restarted node can win an election before it has applied its log. While it does so, its table and configuration are
+// those of the past, so it must not report that any node is gone.
+func TestNewLeaderConfirmsNoRemovalBeforeItsLogIsApplied(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		bed, k := simulated(t), keys(t)
+		configs := make([]cluster.Config, 3)
+
+		for i := range configs {
+			configs[i] = cluster.Config{Keys: k, DataDir: t.TempDir(), Voters: len(configs)}
+		}
+
+		nodes := bed.voters(t, configs...)
+		for _, n := range nodes {
+			n.crash(t)
+		}
+
+		bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 80 * time.Millisecond })
+
+		for i, cfg := range configs {
+			cfg.Name, cfg.Bind, cfg.Join = nodes[i].name, nodes[i].GossipAddr(), []string{nodes[0].GossipAddr()}
+			nodes[i] = bed.start(t, cfg)
+		}
+
+		synctest.Wait()
+
+		ctx, cancel := context.WithTimeout(t.Context(), soon)
+		defer cancel()
+
+		results := make(chan error, len(nodes))
+
+		for _, n := range nodes {
+			go func() { results <- n.RemoveServer(ctx, segue.NodeID{1}) }()
+		}
+
+		err := <-results
+		applied := slices.ContainsFunc(nodes, func(n *running) bool {
+			_, member := n.member(n.ID())
+
+			return member
+		})
+
+		if err != nil || !applied {
+			t.Errorf("RemoveServer() = %v, and a node has applied its log: %t; want nil and true", err, applied)
+		}
 	})
 }

@@ -129,7 +129,7 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 // releaseVote handles opResign on the leader: the node is taken out of Raft's configuration
 // like one that leaves, although it still owns shards.
 func (c *Cluster) releaseVote(b *nodeBody) (*leaveBody, error) {
-	if !c.raft.IsLeader() {
+	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
