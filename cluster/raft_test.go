@@ -83,7 +83,8 @@ func TestNewLeaderConfirmsNoRemovalBeforeItsLogIsApplied(t *testing.T) {
 		bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 80 * time.Millisecond })
 
 		for i, cfg := range configs {
-			cfg.Name, cfg.Bind, cfg.Join = nodes[i].name, nodes[i].GossipAddr(), []string{nodes[0].GossipAddr()}
+			cfg.Name, cfg.Bind = nodes[i].name, nodes[i].GossipAddr()
+			cfg.Join = []string{nodes[0].GossipAddr()}
 			nodes[i] = bed.start(t, cfg)
 		}
 
