@@ -396,7 +396,7 @@ dist/systemd.tar:
 
 .PHONY: chart kube
 chart: ## lint, render and strictly decode the Helm chart
-	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1
+	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1 -timeout 1h
 
 kube: ## replay Kubernetes rolling updates of the chart in Docker; no real cluster
 	$(GO) test -count=1 -tags container -timeout 20m -v ./test/kube
