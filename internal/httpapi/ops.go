@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/segue-cluster/segue/internal/scrub"
@@ -70,4 +72,16 @@ func probe(name string, checks func() []Check) http.Handler {
 
 		writeBytes(w, status, "text/plain; charset=utf-8", []byte(body))
 	}}
+}
+
+var failedCheck = regexp.MustCompile(`(?m)^\[-\](\S+) (failed|pending): (.*)$`)
+
+// FailedChecks reads the checks that did not pass from the text of a probe. Before Segue 0.5.0, none was pending.
+func FailedChecks(text string) []Check {
+	var checks []Check
+	for _, m := range failedCheck.FindAllStringSubmatch(text, -1) {
+		checks = append(checks, Check{Name: m[1], Pending: m[2] == "pending", Err: errors.New(m[3])})
+	}
+
+	return checks
 }

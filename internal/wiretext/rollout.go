@@ -60,3 +60,9 @@ func ChecksProgress(detail string) string {
 
 	return WaitingForChecks + ": " + progress
 }
+
+// CheckIncomplete begins the only reason of a failed readiness check "compatible" that is no verdict on the release.
+const CheckIncomplete = "cannot check yet whether this release can take the cluster's state"
+
+// IsCheckIncomplete recognizes [CheckIncomplete].
+func IsCheckIncomplete(reason string) bool { return strings.HasPrefix(reason, CheckIncomplete) }

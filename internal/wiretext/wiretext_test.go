@@ -36,6 +36,7 @@ func TestTextsAreAsReleased(t *testing.T) {
 		"checks":     {wiretext.WaitingForChecks, wiretext.IsWaiting},
 		"hook":       {wiretext.WaitingForHook, wiretext.IsWaiting},
 		"answers":    {wiretext.WaitingForAnswers, wiretext.IsWaiting},
+		"incomplete": {wiretext.CheckIncomplete, wiretext.IsCheckIncomplete},
 		"parked":     {wiretext.Parked(segue.Address{Kind: "cart", Key: "7"}) + "cause", wiretext.IsParked},
 		"unknown":    {segue.ErrOutcomeUnknown.Error(), wiretext.MayHaveRun},
 		"poison":     {wiretext.PoisonRequest, wiretext.IsPoisonRequest},

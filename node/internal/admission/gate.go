@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 const (
@@ -213,7 +214,7 @@ func (g *Gate) postpone(ctx context.Context, err error) {
 	g.update(func() {
 		if g.closed != nil && g.reason == "" {
 			first = errors.Is(g.closed, errChecking)
-			g.closed = fmt.Errorf("cannot check yet whether this release can take the cluster's state: %w", err)
+			g.closed = fmt.Errorf("%s: %w", wiretext.CheckIncomplete, err)
 		}
 	})
 

@@ -70,8 +70,7 @@ func newHealthcheck(a *app) *cobra.Command {
 	return cmd
 }
 
-// probe returns what a health endpoint answers; an answer other than 200 is an
-// error.
+// probe returns what a health endpoint answers, and also an error if the status is not 200.
 func probe(ctx context.Context, ops, path string) (string, error) {
 	host, port, err := net.SplitHostPort(strings.TrimSuffix(strings.TrimPrefix(ops, "http://"), "/"))
 	if err != nil {
@@ -104,7 +103,7 @@ func probe(ctx context.Context, ops, path string) (string, error) {
 
 	text := strings.TrimSpace(string(body))
 	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("probe %s: %s\n%s", target, resp.Status, text)
+		return text, fmt.Errorf("probe %s: %s\n%s", target, resp.Status, text)
 	}
 
 	return text, nil

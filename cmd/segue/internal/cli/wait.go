@@ -32,11 +32,24 @@ func newWait(a *app) *cobra.Command {
   release=V:N      at least N nodes of release V are alive and can take shards
   shards           every shard is owned, and none is moving
 
-The address need not be reachable yet. Exits with 7 after --timeout (default 1m).`,
-		Example: "  segue wait leader members=3\n  segue wait release=1.0.1:3 --timeout 2m",
+The address need not be reachable yet. Exits with 7 after --timeout (default 1m).
+
+deployment=[NAMESPACE/]NAME stands alone, and uses kubectl instead of the address. It holds once the
+current pod template of that Kubernetes Deployment has taken over. It prints the reason and exits with
+12 if Segue rejects the release, 13 if its pods cannot start, and 11 if another deploy replaces it.
+Its --timeout defaults to 15m, and its --interval to 2s.`,
+		Example: "  segue wait leader members=3\n  segue wait release=1.0.1:3 --timeout 2m\n  segue wait deployment=shop",
 		GroupID: groupScript,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if name, value := splitCondition(args[0]); name == "deployment" && len(args) == 1 {
+				if !cmd.Flags().Changed("interval") {
+					interval = deploymentInterval
+				}
+
+				return a.waitForDeployment(cmd.Context(), value, interval)
+			}
+
 			var conditions []condition
 
 			for _, arg := range args {
@@ -61,11 +74,19 @@ The address need not be reachable yet. Exits with 7 after --timeout (default 1m)
 // A condition returns "" if it holds, and otherwise describes what is missing.
 type condition func(s admin.Status, members []admin.Member) string
 
+func splitCondition(arg string) (name, value string) {
+	name, value, _ = strings.Cut(arg, "=")
+
+	return strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+}
+
 func parseCondition(arg string) (condition, error) {
-	name, value, hasValue := strings.Cut(arg, "=")
-	name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+	name, value := splitCondition(arg)
+	hasValue := strings.Contains(arg, "=")
 
 	switch {
+	case name == "deployment":
+		return nil, usagef("condition %q cannot be combined with others", arg)
 	case name == "leader" && !hasValue:
 		return hasLeader, nil
 	case name == "shards" && !hasValue:
@@ -134,25 +155,31 @@ func alive(release string, n uint64) condition {
 }
 
 func (a *app) wait(ctx context.Context, c *admin.Client, conditions []condition, interval time.Duration) error {
-	last := "no response from " + a.addr
+	return a.await(ctx, interval, "no response from "+a.addr, func(ctx context.Context) (string, error) {
+		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+		defer cancel()
 
-	for {
-		once, cancel := context.WithTimeout(ctx, pollTimeout)
-		lacking, err := unmetConditions(once, c, conditions)
-
-		cancel()
-
-		switch {
-		case err == nil && lacking == "":
-			return nil
-		case errors.Is(err, admin.ErrUnauthorized):
-			return err
-		case ctx.Err() != nil: // report the timeout or interrupt, not this request's error
-		case err != nil:
-			lacking = err.Error()
+		lacking, err := unmetConditions(ctx, c, conditions)
+		if err != nil && !errors.Is(err, admin.ErrUnauthorized) {
+			return err.Error(), nil
 		}
 
-		if lacking != last && lacking != "" {
+		return lacking, err
+	})
+}
+
+// await polls until nothing is lacking or poll fails, and prints each change. A timeout reports the latest text,
+// which is last at first.
+func (a *app) await(
+	ctx context.Context, interval time.Duration, last string, poll func(context.Context) (lacking string, err error),
+) error {
+	for {
+		lacking, err := poll(ctx)
+		if err != nil || lacking == "" {
+			return err
+		}
+
+		if lacking != last && ctx.Err() == nil { // otherwise the timeout or interrupt may have cut this poll short
 			a.Notef("%s", lacking)
 
 			last = lacking
