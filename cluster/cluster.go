@@ -217,6 +217,7 @@ func (c *Cluster) assemble() error {
 		Name: c.cfg.Name, Start: c.start, Bind: c.cfg.Bind, Advertise: c.cfg.Advertise, Data: c.boundData(), Cluster: c.cfg.Keys.Cluster(),
 		Key: c.cfg.Keys.GossipKey(), Accept: gossipKeys(c.cfg.Accept), KeyID: c.cfg.Keys.ID(), Meta: c.meta(), Seeds: c.cfg.Join,
 		KnownAddrs: c.knownAddrs, LocalState: c.yielder.claim, RemoteState: c.yielder.hear, Network: c.cfg.Network, Logger: c.cfg.Logger,
+		SeedsListAll: c.cfg.JoinListsAll,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)

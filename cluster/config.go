@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/remedy"
 )
 
 // Defaults of [Config].
@@ -68,6 +69,9 @@ type Config struct {
 	Join []string
 	// Expect is the number of nodes that form a new cluster, 0 to join only.
 	Expect int
+	// JoinListsAll states that Join resolves to all nodes that exist, running or not, and to no others. A cluster then
+	// forms only if all of them respond.
+	JoinListsAll bool
 	// IgnoreSilentSeeds allows forming a cluster although an attempt to contact a seed got no response. If that
 	// seed belongs to a running cluster, there will be two clusters.
 	IgnoreSilentSeeds bool
@@ -146,6 +150,10 @@ type Config struct {
 	// block. Default: no data.
 	Judgement func() rollout.Judgement
 
+	// AwaitsSuccessor reports whether [Cluster.Leave] should keep waiting although no node can take over. It must not
+	// block. Default: it never should.
+	AwaitsSuccessor func() bool
+
 	// OnFatal is called when the node must exit immediately, because its disk failed or it was
 	// fenced. It must not block. Required.
 	OnFatal func(error)
@@ -157,6 +165,8 @@ type Config struct {
 	// Network opens the sockets. Default: the operating system's. Setting it disables the confirmation of deaths
 	// by file locks, because peers on a custom network may run anywhere.
 	Network gossip.Network
+	// Terms word the advice to operators. Default: in terms of flags.
+	Terms remedy.Terms
 	// Logger. Default: discard.
 	Logger *slog.Logger
 }
@@ -250,6 +260,10 @@ func (c Config) withDefaults() Config {
 
 	if c.Judgement == nil {
 		c.Judgement = func() rollout.Judgement { return rollout.Judgement{} }
+	}
+
+	if c.AwaitsSuccessor == nil {
+		c.AwaitsSuccessor = func() bool { return false }
 	}
 
 	if c.Clock == nil {

@@ -21,10 +21,6 @@ const (
 	askTimeout = 2 * time.Second        // limits one control request
 )
 
-// errNobodyForms explains why nodes that are all configured only to join keep waiting.
-var errNobodyForms = errors.New("none of the discovered nodes belongs to a cluster, and this node is not configured to form one: " +
-	"to create a cluster, restart three of them with --expect 3")
-
 // A joiner takes a node from its start to membership, by joining a cluster or by forming one. [Cluster.admit] is
 // the leader's side.
 type joiner struct {
@@ -70,6 +66,7 @@ func (j *joiner) enter(ctx context.Context) error {
 		switch {
 		case err == nil:
 			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.c.Inc()))
+			j.reportEmptyStart(ctx)
 			j.c.refreshMeta()
 
 			return nil
@@ -84,6 +81,14 @@ func (j *joiner) enter(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. A shared
+// store reports what it holds itself.
+func (j *joiner) reportEmptyStart(ctx context.Context) {
+	if j.cfg.JoinListsAll && !j.promise.founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
+		j.cfg.Logger.WarnContext(ctx, "found no node of an earlier cluster; the new cluster started empty")
 	}
 }
 
@@ -118,7 +123,8 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 	}
 
 	if j.gossip.Joined() {
-		return errNobodyForms
+		return errors.New("none of the discovered nodes belongs to a cluster, and this node is not configured to form one: " +
+			j.cfg.Terms.NobodyForms())
 	}
 
 	return errors.New("no cluster member was found")
@@ -161,7 +167,8 @@ func (j *joiner) form(ctx context.Context) error {
 		}
 
 		if m.Meta.Expect != 0 && int(m.Meta.Expect) != j.cfg.Expect {
-			return fmt.Errorf("this node expects %d nodes, node %s expects %d: %w", j.cfg.Expect, m.Name, m.Meta.Expect, errExpect)
+			return fmt.Errorf("this node expects %d nodes, node %s expects %d: %w", j.cfg.Expect, m.Name, m.Meta.Expect,
+				adviceError(j.cfg.Terms.ExpectDiffers()))
 		}
 
 		if m.Meta.Expect != 0 {
@@ -172,7 +179,7 @@ func (j *joiner) form(ctx context.Context) error {
 	slices.SortFunc(ids, func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
 
 	switch {
-	case errors.Is(blocked, errForeignSeed), errors.Is(blocked, errRenamedSeed): // more nodes would not help
+	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed): // more nodes would not help
 		return blocked
 	case len(ids) < j.cfg.Expect:
 		err := fmt.Errorf("found %d of %d expected nodes", len(ids), j.cfg.Expect)
@@ -227,7 +234,7 @@ func (j *joiner) join(ctx context.Context) error {
 			err = fmt.Errorf("%w; %w", err, why)
 		}
 
-		return err
+		return fmt.Errorf("%w%s", err, j.cfg.Terms.NoLeader())
 	}
 
 	if leader == j.id {

@@ -126,7 +126,7 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 		switch {
 		case why == nil:
 			return nil
-		case !c.memberStays() && !c.peerIsJoining():
+		case !c.memberStays() && !c.expectsPeer():
 			return ErrNobody
 		}
 
@@ -170,7 +170,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 		// Just after startup gossip may not have found any peer, so the table is consulted too.
 		unmet := !c.gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
 
-		if c.othersStay() || (unmet && c.memberStays()) {
+		if c.cfg.AwaitsSuccessor() || c.othersStay() || (unmet && c.memberStays()) {
 			last = time.Now()
 		} else if time.Since(last) > aloneAfter {
 			cancel(ErrNobody)
@@ -265,8 +265,13 @@ func staysBeside(t *ownership.Table, node segue.NodeID) bool {
 	return false
 }
 
-// peerIsJoining reports whether gossip sees a node that has just started or restarted, and has not joined yet.
-func (c *Cluster) peerIsJoining() bool {
+// expectsPeer reports whether this node awaits a successor, or gossip sees a node that has just started or
+// restarted, and has not joined yet.
+func (c *Cluster) expectsPeer() bool {
+	if c.cfg.AwaitsSuccessor() {
+		return true
+	}
+
 	starts := map[segue.NodeID]uint64{}
 
 	c.machine.View(func(t *ownership.Table) {
@@ -304,7 +309,7 @@ func (c *Cluster) drained(ctx context.Context) error {
 			return fmt.Errorf("drain: %w", err)
 		case !nobody:
 			return nil
-		case !c.peerIsJoining():
+		case !c.expectsPeer():
 			return ErrNobody
 		}
 

@@ -14,15 +14,8 @@ import (
 // maxNamedSeeds is the number of pending seeds that an error lists.
 const maxNamedSeeds = 5
 
-var (
-	errSilentSeed = errors.New("a cluster may already be running there; if none is, remove the address from --join " +
-		"or restart with --ignore-silent-seeds")
-	errForeignSeed = errors.New("the cluster that holds the state may be running there; use the same cookie on both nodes, and " +
-		`change it only with "segue cookie rotate"; to form a separate cluster, remove the address from --join ` +
-		"or restart with --ignore-foreign-seeds")
-	errRenamedSeed = errors.New("the cluster that holds the state may be running there; set --cluster to its name; " +
-		"to form a separate cluster, remove the address from --join or restart with --ignore-foreign-seeds")
-)
+var errRenamedSeed = errors.New("the cluster that holds the state may be running there; set --cluster to its name; " +
+	"to form a separate cluster, remove the address from --join or restart with --ignore-foreign-seeds")
 
 // A seedProbe caches the result of [joiner.otherCluster] until gossip tries the seeds again.
 type seedProbe struct {
@@ -108,14 +101,27 @@ func inCluster(m gossip.Member) bool {
 
 // awaitSeeds returns why pending seeds block formation.
 func (j *joiner) awaitSeeds(pending []gossip.PendingSeed) error {
-	foreign := slices.DeleteFunc(slices.Clone(pending), func(s gossip.PendingSeed) bool { return !s.Foreign })
+	those := func(are func(gossip.PendingSeed) bool) []gossip.PendingSeed {
+		return slices.DeleteFunc(slices.Clone(pending), func(s gossip.PendingSeed) bool { return !are(s) })
+	}
 
-	switch {
-	case len(foreign) > 0:
+	if foreign := those(func(s gossip.PendingSeed) bool { return s.Foreign }); len(foreign) > 0 {
 		return fmt.Errorf("not forming a cluster: %w: seed %s has a different cookie, and this node's derives key %s: %w",
-			gossip.ErrCookieMismatch, listSeeds(foreign), j.cfg.Keys.ID(), errForeignSeed)
-	case slices.ContainsFunc(pending, func(s gossip.PendingSeed) bool { return s.Silent }):
-		return fmt.Errorf("not forming a cluster: no response from seed %s: %w", listSeeds(pending), errSilentSeed)
+			gossip.ErrCookieMismatch, listSeeds(foreign), j.cfg.Keys.ID(), adviceError(j.cfg.Terms.ForeignSeed()))
+	}
+
+	if cached := those(func(s gossip.PendingSeed) bool { return s.Cached }); len(cached) > 0 {
+		return fmt.Errorf("waiting for addresses of %s that cannot have been cached before this node started", listSeeds(cached))
+	}
+
+	if silent := those(func(s gossip.PendingSeed) bool { return s.Silent }); len(silent) > 0 {
+		return fmt.Errorf("not forming a cluster: no response from seed %s: %w",
+			listSeeds(silent), adviceError(j.cfg.Terms.SilentSeed(silent[0].Addr)))
+	}
+
+	if refusing := those(func(s gossip.PendingSeed) bool { return s.Refused }); len(refusing) > 0 {
+		return fmt.Errorf("not forming a cluster: no node is listening at seed %s: %w",
+			listSeeds(refusing), adviceError(j.cfg.Terms.RefusingSeed()))
 	}
 
 	return fmt.Errorf("waiting for a response from seed %s", listSeeds(pending))

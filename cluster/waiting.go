@@ -17,12 +17,12 @@ import (
 // maxProbes limits how many seeds, from the start of the list, are asked for their identity to explain a failed join.
 const maxProbes = 3
 
-var (
-	errNotRun = errors.New("the node is not running yet")
+var errNotRun = errors.New("the node is not running yet")
 
-	// This error blocks formation while nodes disagree on [Config].Expect.
-	errExpect = errors.New("start all nodes with the same --expect")
-)
+// An adviceError tells an operator what to do about the error that wraps it.
+type adviceError string
+
+func (e adviceError) Error() string { return string(e) }
 
 // Waiting returns why this incarnation has not joined yet, for display, or nil once it has.
 // [identity.ErrCookieMismatch], [gossip.ErrCookieMismatch] and [segue.ErrWrongCluster] need an
@@ -57,15 +57,13 @@ func (j *joiner) wait(ctx context.Context, why error) {
 
 // needsOperator reports whether a reason for not joining persists until an operator acts.
 func needsOperator(why error) bool {
-	for _, e := range [...]error{
-		identity.ErrCookieMismatch, gossip.ErrCookieMismatch, gossip.ErrHungUp, segue.ErrWrongCluster, errExpect, errSilentSeed,
-	} {
+	for _, e := range [...]error{identity.ErrCookieMismatch, gossip.ErrCookieMismatch, gossip.ErrHungUp, segue.ErrWrongCluster} {
 		if errors.Is(why, e) {
 			return true
 		}
 	}
 
-	return false
+	return errors.As(why, new(adviceError))
 }
 
 // alone returns why no peer was reached, or nil if that is unknown. Only the goroutine that runs enter may call

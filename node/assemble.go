@@ -278,6 +278,7 @@ func (n *Node) assembleDataPlane() {
 		Plane:          n.plane,
 		Log:            n.log,
 		DrainTimeout:   n.cfg.DrainTimeout,
+		SuccessorWait:  n.cfg.SuccessorWait,
 		DataDir:        n.cfg.DataDir,
 		KeepState:      n.cfg.Checkpoint,
 		NotifyStopping: n.notifyStopping,

@@ -82,6 +82,7 @@ func (n *Node) assembleChecks() {
 		Lifecycle: n.lifecycle,
 		Storage:   n.storage.writer,
 		Fitness:   &n.storage.fitness,
+		Terms:     n.cfg.terms(),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/remedy"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -91,6 +92,11 @@ type Config struct {
 	// many with the same value. The cluster forms only after every seed has answered with the same
 	// cookie or refused the connection. Default: 1 without Join; otherwise 0, which only joins.
 	Expect int
+	// FormAgain is the number of nodes, 3 or 5, that form an empty cluster whenever no node of an earlier one is left.
+	// Join must resolve to all nodes that exist, running or not, as a headless Service of Kubernetes does, and may be
+	// cached for 30 s. The cluster forms only if all of them respond and are new, even if Expect is set too.
+	// Default: 0, which leaves formation to Expect.
+	FormAgain int
 	// IgnoreSilentSeeds allows forming a cluster although an attempt to contact a seed got
 	// no response. If a cluster is running behind that seed, there will be two.
 	IgnoreSilentSeeds bool
@@ -151,6 +157,10 @@ type Config struct {
 	HandoffTimeout time.Duration
 	// DrainTimeout limits the handoff of state at shutdown. Default: [DefaultDrainTimeout].
 	DrainTimeout time.Duration
+	// SuccessorWait is how long a stopping node keeps serving and accepting joins if no node can take its state. It is
+	// part of DrainTimeout, and does not apply if all state is in a shared store. Set it where DataDir is deleted
+	// with the node. Default: no wait.
+	SuccessorWait time.Duration
 	// LatencyBudget is the delay that this node's outgoing handoffs aim not to exceed for a call,
 	// in rollouts, drains and rebalancing alike. A larger one moves state faster. Default:
 	// [DefaultLatencyBudget].
@@ -224,6 +234,8 @@ type Config struct {
 	production        bool // LoadConfig applied --production
 	impliedCheckpoint bool // only --production has set Checkpoint
 
+	helmRelease string // "NAMESPACE/RELEASE" if the Helm chart runs the node
+
 	legacyCluster string // Cluster as Segue 0.1.0 read it from YAML (007 as 7), if that differs
 }
 
@@ -291,6 +303,9 @@ func (c Config) withDefaults() Config {
 
 	return c
 }
+
+// terms returns the terms in which the node gives advice to operators.
+func (c Config) terms() remedy.Terms { return remedy.OfChart(c.helmRelease, c.Cluster) }
 
 // registry collects the schemas of all states, messages and replies.
 func (c Config) registry() (*schema.Registry, error) {

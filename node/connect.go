@@ -112,6 +112,7 @@ func (n *Node) withCallbacks(c cluster.Config) cluster.Config {
 	c.Mirrored = func() []segue.ShardID { return n.plane.Mirrored() }
 	c.Checkpointed = func() segue.Incarnation { return n.restorer.Latest() }
 	c.Judgement = func() rollout.Judgement { return n.gates.Judgement() }
+	c.AwaitsSuccessor = func() bool { return n.lifecycle.AwaitsSuccessor.Load() }
 	c.Kept, c.Standings = n.offer, n.standings
 	c.Asked = n.servePeer
 	c.Profile = n.profile

@@ -48,7 +48,7 @@ type settings struct {
 //
 // SEGUE_COOKIE, SEGUE_ADMIN_TOKEN, SEGUE_ADMIN_READ_TOKEN and SEGUE_GATEWAY_TOKEN hold the secrets
 // themselves and have no flags. A file named by a flag or a variable overrides them. NOTIFY_SOCKET
-// is read for systemd.
+// is read for systemd, and SEGUE_HELM_RELEASE for the Helm chart, whose commands the node's advice then names.
 //
 // With --production, the defaults are mirrors, checkpoints, and automatic rollouts with traffic and all gates.
 // [Config.Validate] then also refuses a public gateway without a token, and a missing data directory.
@@ -128,6 +128,8 @@ func newSettings() *settings {
 	f.StringVar(&s.join, "join", "",
 		"gossip addresses of seed nodes, as `host:port,...` (default port: 7946); names are re-resolved periodically")
 	f.IntVar(&c.Expect, "expect", 0, "`number` of nodes that form a new cluster: 1, 3 or 5 (default: 1 without --join, else none)")
+	f.IntVar(&c.FormAgain, "form-again", 0,
+		"`number` of nodes, 3 or 5, that form an empty cluster whenever --join, which must list every node, leads only to new ones")
 	f.BoolVar(&c.IgnoreSilentSeeds, "ignore-silent-seeds", false,
 		"form a new cluster even if an address of --join does not respond; risks a second cluster")
 	f.BoolVar(&c.IgnoreForeignSeeds, "ignore-foreign-seeds", false,
@@ -171,6 +173,8 @@ func timingFlags(f *flag.FlagSet, c *Config) {
 	f.DurationVar(&c.HandoffTimeout, "handoff-timeout", 0,
 		"`time` limit for a handoff session to move its next shard (default: 2m, at most half of --drain-timeout)")
 	f.DurationVar(&c.DrainTimeout, "drain-timeout", DefaultDrainTimeout, "`time` limit for handing off state at shutdown")
+	f.DurationVar(&c.SuccessorWait, "successor-wait", 0,
+		"`time`, within --drain-timeout, for which a stopping node serves on if no node can take its state (default: none)")
 	f.DurationVar(&c.LatencyBudget, "latency-budget", DefaultLatencyBudget,
 		"`time` by which a handoff may delay a call; a larger budget moves state faster")
 }

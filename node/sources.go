@@ -125,11 +125,13 @@ func (s *settings) readEnvironment(environ []string) error {
 
 	for _, kv := range environ {
 		key, value, _ := strings.Cut(kv, "=")
-		if key == "NOTIFY_SOCKET" {
-			s.cfg.NotifySocket = value
-		}
 
-		if name, ok := strings.CutPrefix(key, "SEGUE_"); ok {
+		switch name, prefixed := strings.CutPrefix(key, "SEGUE_"); {
+		case key == "NOTIFY_SOCKET":
+			s.cfg.NotifySocket = value
+		case key == "SEGUE_HELM_RELEASE":
+			s.cfg.helmRelease = value
+		case prefixed:
 			errs = append(errs, s.readVariable(key, name, value))
 		}
 	}

@@ -71,7 +71,7 @@ func (n *Node) inherit() error {
 		n.cfg.Join = append(slices.Clone(n.cfg.Join), older)
 	}
 
-	n.cfg.Expect = 0
+	n.cfg.Expect, n.cfg.FormAgain = 0, 0
 
 	return nil
 }

@@ -248,7 +248,7 @@ func (c Config) validCluster() error {
 		errs = append(errs, fmt.Errorf("expect %d: a new cluster is formed by 1, 3 or 5 nodes", c.Expect))
 	}
 
-	errs = append(errs, validDomain("zone", c.Zone), validDomain("machine", c.Machine))
+	errs = append(errs, c.validFormAgain(), validDomain("zone", c.Zone), validDomain("machine", c.Machine))
 
 	if c.Voters != 0 && !cluster.Electable(c.Voters) {
 		errs = append(errs, fmt.Errorf("voters %d: must be 1, 3 or 5", c.Voters))
@@ -280,6 +280,10 @@ func (c Config) validTimes() error {
 		if d.value <= 0 {
 			errs = append(errs, fmt.Errorf("%s %v is not positive", d.name, d.value))
 		}
+	}
+
+	if c.SuccessorWait < 0 {
+		errs = append(errs, fmt.Errorf("successor-wait %v is negative", c.SuccessorWait))
 	}
 
 	if c.HandoffTimeout >= c.DrainTimeout {
@@ -332,6 +336,21 @@ func validDomain(setting, name string) error {
 		strings.ContainsFunc(name, unicode.IsControl) || name != strings.TrimSpace(name) {
 		return fmt.Errorf("%s %.64q: must be at most %d bytes of UTF-8 without control characters or surrounding space",
 			setting, name, ownership.MaxTextLen)
+	}
+
+	return nil
+}
+
+func (c Config) validFormAgain() error {
+	switch {
+	case c.FormAgain == 0:
+		return nil
+	case c.FormAgain != 3 && c.FormAgain != 5:
+		return fmt.Errorf("form-again %d: must be 3 or 5", c.FormAgain)
+	case len(c.Join) == 0:
+		return errors.New("form-again needs join: set it to a name that resolves to all nodes")
+	case c.Expect != 0 && c.Expect != c.FormAgain:
+		return fmt.Errorf("form-again %d differs from expect %d: give both the same number, or remove expect", c.FormAgain, c.Expect)
 	}
 
 	return nil

@@ -55,6 +55,9 @@ type Config struct {
 	// Seeds are the "host:port" addresses to join through, at most 64. Names are resolved at
 	// every attempt. This node's own address is ignored.
 	Seeds []string
+	// SeedsListAll states that Seeds resolve to all nodes that exist, running or not, and to no others. It changes
+	// which seeds are pending; see [Gossip.PendingSeeds].
+	SeedsListAll bool
 	// KnownAddrs returns additional seeds that this node remembers. It is called before every
 	// attempt, on one goroutine, and must not block. Optional.
 	KnownAddrs func() []string

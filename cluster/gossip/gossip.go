@@ -101,6 +101,7 @@ func New(cfg Config) (*Gossip, error) {
 		table: newTable(gossipName(cfg.Name, cfg.Start), cfg.Meta.Cluster), meta: cfg.Meta, packed: packed,
 	}
 	g.keyID.Store(&cfg.KeyID)
+	g.seeds.listsAll, g.seeds.started = cfg.SeedsListAll, time.Now()
 
 	return g, nil
 }

@@ -76,6 +76,10 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 	met := g.table.met
 	backoff := clock.Backoff{Min: firstRetry, Max: lastRetry}
 
+	if g.cfg.SeedsListAll { // the wait for an uncached answer is long enough already
+		backoff.Max = max(firstRetry, g.cfg.Timing.Reconnect)
+	}
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 
@@ -109,6 +113,10 @@ func (g *Gossip) try(ctx context.Context, list *memberlist.Memberlist, self neti
 	addrs = g.missing(addrs, self)
 
 	if len(addrs) == 0 && len(errs) == 0 {
+		g.mu.Lock()
+		g.join.Err = nil // the seeds that failed have made contact since, or are no longer listed
+		g.mu.Unlock()
+
 		return
 	}
 

@@ -11,8 +11,10 @@ import (
 	"time"
 )
 
-// A PendingSeed is a seed that has neither sent its member list nor refused the connection, so it may belong to a
-// running cluster that this node has not found yet.
+// cachedFor is how long a resolver may answer with the addresses of the past. It is that of Kubernetes.
+const cachedFor = 30 * time.Second
+
+// A PendingSeed is a seed that may belong to a cluster that this node has not found yet.
 type PendingSeed struct {
 	// Addr is its "ip:port", or its name while the lookup is outstanding.
 	Addr string
@@ -20,11 +22,18 @@ type PendingSeed struct {
 	Silent bool
 	// Foreign is set if the seed responded with a different cookie.
 	Foreign bool
+	// Refused is set if no node was listening at the seed.
+	Refused bool
+	// Cached is set for a name whose addresses may date from before this node's start, or which has none.
+	Cached bool
 }
 
-// PendingSeeds returns the pending seeds, sorted by address. A failed member of a formed cluster counts as a seed,
-// and a DNS name that does not exist is not pending. If a seed is not pending, any members learned from it are
-// visible to a later call of [Gossip.Members].
+// PendingSeeds returns the seeds that have neither sent their member list nor refused the connection, sorted by
+// address. A failed member of a formed cluster counts as a seed, and a DNS name that does not exist is not pending.
+// If a seed is not pending, any members learned from it are visible to a later call of [Gossip.Members].
+//
+// With [Config].SeedsListAll, only the listed addresses count. One that refuses is pending, because a node may
+// be restarting there. So is a name, until it has resolved so late that the answer must list all older nodes.
 func (g *Gossip) PendingSeeds() []PendingSeed { return g.seeds.pending(g.cfg.Seeds, g.Members()) }
 
 // HungUpSeeds returns the sorted addresses of the seeds whose last attempt ended with [ErrHungUp].
@@ -47,9 +56,13 @@ func (g *Gossip) HungUpSeeds() []string {
 
 // seedTracker records what the seeds resolve to and the last attempt to contact each address.
 type seedTracker struct {
+	listsAll bool // Config.SeedsListAll
+	started  time.Time
+
 	mu       sync.Mutex // guards the fields below
 	resolved map[string][]netip.AddrPort
 	timedOut map[string]bool // names whose last lookup timed out
+	uncached map[string]bool // names whose last lookup succeeded, with an answer that is newer than this node
 	attempts map[netip.AddrPort]attempt
 }
 
@@ -57,6 +70,7 @@ type attempt struct {
 	ended     time.Time
 	responded bool
 	foreign   bool // the response was a cookie mismatch
+	refused   bool
 	hungUp    bool
 }
 
@@ -67,7 +81,10 @@ func (s *seedTracker) lookedUp(seed string, addrs []netip.AddrPort, err error) {
 
 	if s.resolved == nil {
 		s.resolved, s.timedOut = map[string][]netip.AddrPort{}, map[string]bool{}
+		s.uncached = map[string]bool{}
 	}
+
+	s.uncached[seed] = err == nil && time.Since(s.started) > cachedFor+lookupTimeout
 
 	netErr, ok := errors.AsType[net.Error](err)
 	s.timedOut[seed] = ok && netErr.Timeout()
@@ -90,8 +107,9 @@ func (s *seedTracker) contacted(addr netip.AddrPort, err error) {
 	}
 
 	foreign := errors.Is(err, ErrCookieMismatch)
+	refused := err != nil && isRefusal(err)
 	s.attempts[addr] = attempt{
-		ended: time.Now(), responded: err == nil || foreign || isRefusal(err), foreign: foreign, hungUp: errors.Is(err, ErrHungUp),
+		ended: time.Now(), responded: err == nil || foreign || refused, foreign: foreign, refused: refused, hungUp: errors.Is(err, ErrHungUp),
 	}
 }
 
@@ -119,21 +137,48 @@ func (s *seedTracker) pending(seeds []string, members []Member) []PendingSeed {
 
 	var list []PendingSeed
 
-	awaited := map[netip.AddrPort]time.Time{} // a response before this time does not count
-
 	for _, seed := range seeds {
-		addrs, done := s.resolved[seed]
-		if !done || s.timedOut[seed] {
+		switch _, done := s.resolved[seed]; {
+		case s.listsAll && !s.uncached[seed]:
+			list = append(list, PendingSeed{Addr: seed, Cached: true})
+		case !done || s.timedOut[seed]:
 			list = append(list, PendingSeed{Addr: seed, Silent: done})
 		}
+	}
 
-		for _, addr := range addrs {
+	for addr, since := range s.awaited(seeds, members) {
+		last, tried := s.attempts[addr]
+		seed := PendingSeed{Addr: addr.String(), Silent: tried && !last.responded, Foreign: last.foreign, Refused: last.refused && s.listsAll}
+
+		if !last.responded || seed.Foreign || seed.Refused || last.ended.Before(since) {
+			list = append(list, seed)
+		}
+	}
+
+	slices.SortFunc(list, func(a, b PendingSeed) int { return strings.Compare(a.Addr, b.Addr) })
+
+	return list
+}
+
+// awaited returns the addresses that must respond, each with the time before which a response does not count.
+func (s *seedTracker) awaited(seeds []string, members []Member) map[netip.AddrPort]time.Time {
+	awaited := map[netip.AddrPort]time.Time{}
+
+	for _, seed := range seeds {
+		for _, addr := range s.resolved[seed] {
 			awaited[addr] = time.Time{}
 		}
 	}
 
 	for _, m := range members {
-		if m.Status == StatusFailed && !m.Meta.Flags.Has(FlagVirgin) {
+		since, listed := awaited[m.GossipAddr]
+
+		counts := m.Status == StatusFailed && !m.Meta.Flags.Has(FlagVirgin)
+		if s.listsAll {
+			counts = listed
+		}
+
+		if counts && m.Since.After(since) {
 			awaited[m.GossipAddr] = m.Since
 		}
 	}
@@ -144,13 +189,5 @@ func (s *seedTracker) pending(seeds []string, members []Member) []PendingSeed {
 		}
 	}
 
-	for addr, since := range awaited {
-		if last, tried := s.attempts[addr]; !last.responded || last.foreign || last.ended.Before(since) {
-			list = append(list, PendingSeed{Addr: addr.String(), Silent: tried && !last.responded, Foreign: last.foreign})
-		}
-	}
-
-	slices.SortFunc(list, func(a, b PendingSeed) int { return strings.Compare(a.Addr, b.Addr) })
-
-	return list
+	return awaited
 }

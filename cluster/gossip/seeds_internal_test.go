@@ -10,6 +10,54 @@ import (
 	"time"
 )
 
+func TestPendingSeedsThatListAll(t *testing.T) {
+	t.Parallel()
+
+	const seed = "nodes:7946"
+
+	var (
+		s       = seedTracker{listsAll: true, started: time.Now()}
+		members []Member
+		addr    = netip.MustParseAddrPort("10.0.0.1:7946")
+		cached  = PendingSeed{Addr: seed, Cached: true}
+	)
+
+	check := func(when string, want ...PendingSeed) {
+		t.Helper()
+
+		if got := s.pending([]string{seed}, members); !slices.Equal(got, want) {
+			t.Errorf("%s: pending = %v, want %v", when, got, want)
+		}
+	}
+
+	s.lookedUp(seed, []netip.AddrPort{addr}, nil)
+	s.contacted(addr, nil)
+	check("an early answer", cached)
+
+	s.started = s.started.Add(-time.Minute)
+
+	check("time has passed without a lookup", cached)
+
+	for _, err := range []*net.DNSError{{IsTimeout: true}, {IsTemporary: true}, {IsNotFound: true}} {
+		s.lookedUp(seed, nil, err)
+		check("the lookup failed", cached)
+	}
+
+	s.lookedUp(seed, []netip.AddrPort{addr}, nil)
+	check("a late answer")
+
+	members = []Member{{GossipAddr: addr, Status: StatusLeft, Since: time.Now().Add(time.Second)}}
+
+	check("answered, then stopped", PendingSeed{Addr: addr.String()})
+	s.contacted(addr, explain(addr, syscall.ECONNREFUSED))
+	check("refused", PendingSeed{Addr: addr.String(), Refused: true})
+
+	members[0].Status = StatusFailed
+
+	s.lookedUp(seed, nil, nil)
+	check("a failed member that is no longer listed")
+}
+
 func TestPendingSeeds(t *testing.T) {
 	t.Parallel()
 

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/remedy"
 	"github.com/segue-cluster/segue/node/internal/admission"
 	"github.com/segue-cluster/segue/node/internal/durable"
 	"github.com/segue-cluster/segue/node/internal/kind"
@@ -26,6 +27,7 @@ type Checker struct {
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
 	Fitness   *durable.Fitness
+	Terms     remedy.Terms
 
 	admitted, refused atomic.Bool // whether Admitted has ever passed, and failed
 }
@@ -54,7 +56,7 @@ func (h *Checker) Ready() []httpapi.Check {
 		{Name: "placed", Err: h.placed()},
 		h.compatible(),
 		{Name: "leased", Err: h.leased()},
-		{Name: "staying", Err: h.staying()},
+		{Name: "staying", Err: h.takesClients()},
 	})
 }
 
@@ -146,11 +148,20 @@ func (h *Checker) leased() error {
 	case !had:
 		return errNoLease
 	case since >= maxUnleased:
-		return fmt.Errorf("no lease for %v: this node cannot reach the leader, or the cluster has none; see segue members",
-			since.Round(time.Second))
+		return fmt.Errorf("no lease for %v: this node cannot reach the leader, or the cluster has none; see segue members%s",
+			since.Round(time.Second), h.Terms.NoLeader())
 	}
 
 	return nil
+}
+
+// takesClients fails for a draining node, unless it is waiting for a successor as one of the last hosts.
+func (h *Checker) takesClients() error {
+	if h.Lifecycle.LastHost.Load() {
+		return nil
+	}
+
+	return h.staying()
 }
 
 func (h *Checker) staying() error {

@@ -27,7 +27,11 @@ type State struct {
 	Draining  atomic.Bool
 	Frozen    atomic.Bool // a checkpoint is being written: nothing is served
 	Restoring atomic.Bool // a checkpoint is being restored: nothing is served or received
-	driver    atomic.Pointer[handoff.Driver]
+
+	AwaitsSuccessor atomic.Bool // the drain does not give up for lack of a host
+	LastHost        atomic.Bool // it awaits a successor and no other host stays, so clients have nowhere else to go
+
+	driver atomic.Pointer[handoff.Driver]
 }
 
 // ErrStopped is returned for calls through a node that has stopped.

@@ -37,6 +37,7 @@ type Drainer struct {
 	Writer         *durable.Writer // nil without durability
 	Log            *slog.Logger
 	DrainTimeout   time.Duration
+	SuccessorWait  time.Duration
 	DataDir        string
 	KeepState      bool                  // write a checkpoint when the whole cluster stops
 	NotifyStopping func(context.Context) // called when the drain begins
@@ -114,8 +115,8 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 	return by, err
 }
 
-// handOver leaves the cluster. A node with a data directory gives up early if no peer has
-// the memory for its shards, or if only a former mirror's copy is left.
+// handOver leaves the cluster. After the wait for a successor, a node with a data directory gives up early if no
+// peer has the memory for its shards, or if only a former mirror's copy is left.
 func (dr *Drainer) handOver(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -123,10 +124,17 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	if dr.DataDir != "" {
-		watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })
-		watcher.Go(func() { cancel(watchAbsentOwners(ctx, dr.Cluster)) })
-	}
+	wait := dr.successorWait(ctx)
+	dr.Lifecycle.AwaitsSuccessor.Store(wait > 0)
+
+	watcher.Go(func() {
+		dr.awaitSuccessor(ctx, wait)
+
+		if dr.DataDir != "" {
+			watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })
+			watcher.Go(func() { cancel(watchAbsentOwners(ctx, dr.Cluster)) })
+		}
+	})
 
 	dr.Host.Stopping.Store(true)
 
@@ -135,7 +143,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		r.fetch() // fetch the states of stuck processes from their mirrors before the drain replaces those
 		watcher.Go(func() { r.run(ctx) })
 		watcher.Go(func() { announceOverdue(ctx, dr.Cluster) })
-		watcher.Go(func() { keepSchedule(ctx, d, dr.Log) })
+		watcher.Go(func() { dr.keepSchedule(ctx, d) })
 
 		defer time.AfterFunc(handlerWaitOf(ctx), dr.Host.StopLingering).Stop()
 

@@ -2,7 +2,6 @@ package shutdown
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
@@ -14,7 +13,7 @@ const scheduleChecks = 10
 
 // keepSchedule ends the pacing of a drain that would otherwise miss the deadline of ctx, and logs
 // how far behind it is until it has caught up.
-func keepSchedule(ctx context.Context, d *handoff.Driver, log *slog.Logger) {
+func (dr *Drainer) keepSchedule(ctx context.Context, d *handoff.Driver) {
 	began := time.Now()
 	budget := handlerWaitOf(ctx)
 	total := processesLeft(d)
@@ -23,9 +22,9 @@ func keepSchedule(ctx context.Context, d *handoff.Driver, log *slog.Logger) {
 		left, elapsed := processesLeft(d), time.Since(began)
 		total = max(total, left)
 
-		if behind := lag(total, left, elapsed, budget); behind > 0 {
+		if behind := lag(total, left, elapsed, budget); behind > 0 && !dr.Lifecycle.LastHost.Load() {
 			d.Hurry()
-			log.WarnContext(ctx, "drain is behind schedule; moving state without pacing",
+			dr.Log.WarnContext(ctx, "drain is behind schedule; moving state without pacing",
 				"behind", behind.Round(time.Millisecond), "processes", left, "of", total, "elapsed", elapsed.Round(time.Millisecond))
 		}
 	}

@@ -1,0 +1,41 @@
+package shutdown
+
+import (
+	"context"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/clock"
+)
+
+const successorPoll = 100 * time.Millisecond
+
+// successorWait returns for how long a drain with the deadline of ctx does not give up for lack of a host. A node
+// whose state is all in a shared store has nothing to wait for.
+func (dr *Drainer) successorWait(ctx context.Context) time.Duration {
+	if w := dr.Writer; w != nil && w.Policy.Storage == ownership.StorageShared && !w.Policy.HasVolatile() {
+		return 0
+	}
+
+	return min(dr.SuccessorWait, handlerWaitOf(ctx))
+}
+
+// awaitSuccessor keeps Lifecycle.LastHost current for the given time or until ctx is done, and then clears
+// Lifecycle.AwaitsSuccessor.
+func (dr *Drainer) awaitSuccessor(ctx context.Context, wait time.Duration) {
+	defer dr.Lifecycle.AwaitsSuccessor.Store(false)
+	defer dr.Lifecycle.LastHost.Store(false)
+
+	for by := time.Now().Add(wait); time.Now().Before(by); {
+		_, hosts := dr.Cluster.Remaining()
+
+		if last := hosts == 0; dr.Lifecycle.LastHost.Swap(last) != last && last {
+			dr.Log.WarnContext(ctx, "no node can take over; serving until a successor joins",
+				"at_most", time.Until(by).Round(time.Second))
+		}
+
+		if !clock.Pause(ctx, successorPoll) {
+			return
+		}
+	}
+}
