@@ -47,9 +47,8 @@ persistence:
 # Add "cookie.next" to it for a rotation, and token files for the settings below.
 secretName: ""
 
-# Number of nodes that form a new cluster: 3 or 5; 0 only joins. "auto" forms one during
-# "helm install", and afterwards only with postgres. Tools that use "helm template" always look like an
-# install, so set production, and set 0 here after the first deployment.
+# Number of nodes that form a new cluster: 3 or 5; 0 only joins. "auto" forms one during "helm install",
+# and again once no pod of it is left, except with persistence or keepers; see docs/guides/chart-upgrades.md.
 # A change restarts no pod, and applies at its next start.
 expect: auto
 
@@ -61,6 +60,8 @@ settings:
   rollout-gates: [answers, errors, latency]
   # Adds the gate "resources", which an image with Segue 0.4.0 would refuse in the list above.
   rollout-resources: true
+  # How long the last pods serve on and wait for their replacements. Not with persistence.
+  # successor-wait: 2m
 
 # Image tags for manual rollouts with "segue rollout". Each gets its own Deployment, in place
 # of the one for image.tag, and auto-rollout is turned off. An entry may have its own settings and

@@ -100,6 +100,18 @@ The formation ConfigMap remembers it, because pods that lost the setting would s
 {{- end -}}
 {{- end -}}
 
+{{/*
+The number of pods that form an empty cluster when none of an earlier one is left, or empty if they never do. The
+headless Service proves that only if no volume or database outlives the pods, and if it is their seed.
+*/}}
+{{- define "segue.formAgain" -}}
+{{- $outlived := or .Values.postgres.enabled .Values.persistence.enabled .Values.keepers.replicas -}}
+{{- $otherSeeds := regexMatch `(?i)"(segue_|--?)?join["=]` (toJson (list .Values.settings .Values.env .Values.args .Values.releases)) -}}
+{{- if not (or $outlived $otherSeeds (eq (toString .Values.expect) "0")) -}}
+{{- eq (toString .Values.expect) "auto" | ternary 3 .Values.expect -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The ports that clients use, as a JSON array. */}}
 {{- define "segue.ports" -}}
 {{- $ports := .Values.ports -}}
@@ -153,6 +165,8 @@ selector), image, memory, cpu, workload (its name), settings and env.
 {{- $settings := dict "admin" "127.0.0.1:7950" "join" (printf "%s-nodes:7946" $name) "cookie-file" "/run/segue/cookie" -}}
 {{- if and $gateway $values.gateway.token }}{{ $_ := set $settings "gateway-token-file" "/run/segue/gateway-token" }}{{ end -}}
 {{- if and $service $values.postgres.enabled }}{{ $_ := set $settings "durability" "sync" }}{{ end -}}
+{{- /* A StatefulSet starts no replacement before its pod has stopped. */ -}}
+{{- if and $service (not $values.persistence.enabled) }}{{ $_ := set $settings "successor-wait" "2m" }}{{ end -}}
 {{- if and $service (include "segue.production" .root) -}}
 {{- $_ := set $settings "production" true -}}
 {{- /* Shards would wait forever for a checkpoint in a deleted emptyDir. Only settings turns on automatic rollouts. */ -}}
@@ -161,7 +175,7 @@ selector), image, memory, cpu, workload (its name), settings and env.
 {{- end -}}
 {{- range $key, $value := .settings -}}
 {{- $flag := $key | lower | replace "_" "-" -}}
-{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "gateway" "machine" "production" "zone")) -}}
+{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "form-again" "gateway" "machine" "production" "zone")) -}}
 {{- fail (printf "settings.%s is set by the chart; see name, expect, gateway, production and zone in values.yaml" $key) -}}
 {{- end -}}
 {{- $_ := set $settings $flag $value -}}
@@ -236,6 +250,8 @@ spec:
       env:
         - {name: GOMEMLIMIT, value: {{ include "segue.goMemLimit" .memory }}}
         - {name: SEGUE_EXPECT, valueFrom: {configMapKeyRef: {name: {{ $name }}-formation, key: {{ quote .workload }}, optional: true}}}
+        - {name: SEGUE_FORM_AGAIN, valueFrom: {configMapKeyRef: {name: {{ $name }}-formation, key: "{{ .workload }}.again", optional: true}}}
+        - {name: SEGUE_HELM_RELEASE, value: "{{ .root.Release.Namespace }}/{{ .root.Release.Name }}"}
         - {name: SEGUE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
         {{- if $values.zone }}
         - {name: SEGUE_ZONE, value: {{ quote $values.zone }}}

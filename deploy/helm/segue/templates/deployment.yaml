@@ -40,7 +40,7 @@ spec:
     rollingUpdate: {maxSurge: {{ toJson $.Values.maxSurge }}, maxUnavailable: 0}
   {{- end }}
   {{- /* A restart beside another release would move shards without a rollout, so the pods of an earlier chart stay as they are. */}}
-  {{- if and $live (gt (len (default (list) $.Values.releases)) 1) (not (contains (printf "%s-formation" $name | quote) (toJson $live.spec.template))) }}
+  {{- if and $live (gt (len (default (list) $.Values.releases)) 1) (not (contains "SEGUE_FORM_AGAIN" (toJson $live.spec.template))) }}
   template: {{ toJson $live.spec.template }}
   {{- else }}
   template:

@@ -7,8 +7,8 @@
 {{- $nodes = dict "root" . "component" "keeper" "replicas" .Values.keepers.replicas -}}
 {{- end -}}
 {{- $expect := include "segue.expect" $nodes -}}
-# SEGUE_EXPECT of the workload that may form the cluster. It changes after the install, which in a
-# pod template would restart the pods.
+# SEGUE_EXPECT and SEGUE_FORM_AGAIN of the workload that may form the cluster. The first changes after the install,
+# which in a pod template would restart the pods. Images with Segue 0.5.0 or earlier ignore the second.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -28,3 +28,6 @@ metadata:
   {{- end }}
 data:
   {{ quote $founder }}: {{ eq $expect "0" | ternary "" $expect | quote }}
+  {{- with include "segue.formAgain" . }}
+  "{{ $founder }}.again": {{ quote . }}
+  {{- end }}
