@@ -140,6 +140,7 @@ func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Con
 			return false
 		case ctx.Err() != nil:
 			return false
+		case errors.Is(err, errAdopted):
 		case !errors.Is(err, store.ErrUnavailable) || time.Since(began) >= outageAfter:
 			w.setFault(err)
 		}

@@ -19,6 +19,9 @@ import (
 var (
 	errWrongStore = errors.New("wrong store")
 	errLostStore  = errors.New("stored data is missing") // fatal for the node
+
+	// errAdopted is no fault of the store. The next attempt finds out whether the other node has the same one.
+	errAdopted = errors.New("another node has just adopted a store")
 )
 
 // adopter returns the incarnation that has adopted the cluster's shared store, or 0.
@@ -206,7 +209,7 @@ func (w *Writer) adopt(ctx context.Context, t *ownership.Table) error {
 		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 
-	return fmt.Errorf("%w: another node has just adopted a store", store.ErrUnavailable)
+	return errAdopted
 }
 
 // table returns a copy of the node's table.
