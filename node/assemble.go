@@ -191,6 +191,7 @@ func (n *Node) assembleWriter(target store.Store) {
 		FenceEarly: n.cfg.FenceEarly,
 	})
 	n.storage.flush = n.storage.writer.Flush
+	n.storage.describe = n.storage.writer.Describe
 	n.storage.versions = n.storage.writer.StoredVersions
 	n.storage.passivation = n.newPassivation()
 }

@@ -46,6 +46,7 @@ func (n *Node) assembleChecks() {
 		Consent:        n.consent,
 		DrainTimeout:   n.cfg.DrainTimeout,
 		StoredVersions: n.storage.versions,
+		DescribeStore:  n.storage.describe,
 		StoreRefusal:   n.storage.peers.Refusal,
 	})
 	n.compat = &preflight.Compatibility{

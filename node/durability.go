@@ -146,6 +146,7 @@ type storage struct {
 
 	// Methods of the writer, or nil without one.
 	flush    func(context.Context) error
+	describe func(*ownership.Profile)
 	versions func(context.Context, segue.ShardID, func(segue.Address, schema.Version)) error
 
 	passivates  bool // processes may leave memory

@@ -62,6 +62,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodRewrite:     peer.Handle(n.rewriter.ServeSlice),
 		peer.MethodLoad:        peer.Handle(n.preflight.ServeLoad),
 		peer.MethodHeadroom:    peer.Handle(n.preflight.ServeHeadroom),
+		peer.MethodStore:       peer.Handle(n.preflight.ServeStore),
 		peer.MethodTurns:       peer.Handle(n.gates.ServeTurns),
 		peer.MethodRuns:        peer.Handle(n.gates.ServeRuns),
 		peer.MethodGates:       peer.Handle(n.gates.ServeVerdict),

@@ -141,6 +141,47 @@ func TestNodesFormOnOneDatabase(t *testing.T) {
 	})
 }
 
+// On a slow database, the race for its adoption lasts longer than an outage that a node would not report.
+func TestLostRaceForTheDatabaseIsNoFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, slow := newSite(t, false), memstore.New(memstore.Config{Shared: true, SyncTime: time.Second})
+		add(t, s.start(release("1.0.0")), "k", 1)
+
+		var nodes []*seguetest.Node
+		for _, name := range []string{"a", "b", "c"} {
+			nodes = append(nodes, s.Launch(on(t, slow, name, release("2.0.0"))))
+		}
+
+		for _, n := range nodes {
+			s.WaitReady(n)
+
+			if strings.Contains(n.Logs(), "failed to write to the store") {
+				t.Errorf("%s reports a fault:\n%s", n.Name(), n.Logs())
+			}
+		}
+	})
+}
+
+// The fault reaches the other nodes with their leases, and so does its end.
+func TestRolloutStartsOnceItsStoreHasRecovered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, database := newSite(t, false), newDatabase()
+		first := s.start(release("1.0.0"))
+		add(t, first, "k", 1)
+
+		database.Inject(memstore.Faults{Write: errUnreachable})
+		n := s.Launch(on(t, database, "new", release("2.0.0")))
+		s.Advance(10 * time.Second)
+		wantPlanRefusal(s, "2.0.0", "cannot use its store")
+
+		database.Inject(memstore.Faults{})
+		s.WaitReady(n)
+		s.Rollout("2.0.0")
+		add(t, first, "k", 2)
+		s.wantNoLosses()
+	})
+}
+
 func TestNodeWithACopyOfTheDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, clone := newSite(t, true), newDatabase()

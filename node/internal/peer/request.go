@@ -60,6 +60,7 @@ const (
 	MethodAdmitted                      // confirm that it has admitted shards
 	MethodRetained                      // list, read or discard its retained copies
 	MethodProtection                    // report how it protects its state
+	MethodStore                         // report whether it can use its store
 )
 
 type request struct {

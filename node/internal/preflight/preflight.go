@@ -49,6 +49,9 @@ type Config struct {
 	// store.
 	StoredVersions func(ctx context.Context, shard segue.ShardID, found func(segue.Address, schema.Version)) error
 
+	// DescribeStore adds the present health of this node's store to a profile. It is nil without a store.
+	DescribeStore func(*ownership.Profile)
+
 	// StoreRefusal returns why durable state must not go from one member to another.
 	StoreRefusal func(t *ownership.Table, from, to *ownership.Member) error
 }
@@ -106,37 +109,13 @@ func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member, 
 		return nil, nil
 	}
 
-	problems := slices.Concat(refusals(old, next, restart), pf.storeRefusals(from, to),
+	problems := slices.Concat(refusals(old, next, restart), pf.storeRefusals(ctx, from, to),
 		pf.restartRefusals(slices.Concat(from, to), restartsBetween(old, next), restart))
 	if len(problems) > 0 {
 		return problems, nil
 	}
 
 	return pf.storedRefusals(ctx, from, old, next[0])
-}
-
-// storeRefusals returns, for each target that cannot store the state of the owners, why not.
-func (pf *Checker) storeRefusals(from, to []ownership.Member) (problems []error) {
-	profiles := pf.Cluster.Restricted()
-
-	pf.Cluster.Table(func(t *ownership.Table) {
-		for i := range to {
-			var problem error
-			if p := profiles[to[i].Node]; p.Unverified && p.StorageFault != "" {
-				problem = fmt.Errorf("%s cannot use its store: %s", to[i].Name, p.StorageFault)
-			}
-
-			for k := 0; k < len(from) && problem == nil; k++ {
-				problem = pf.StoreRefusal(t, &from[k], &to[i])
-			}
-
-			if problem != nil {
-				problems = append(problems, problem)
-			}
-		}
-	})
-
-	return problems
 }
 
 // refusals returns the distinct reasons why state cannot move between editions.
