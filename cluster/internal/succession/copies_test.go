@@ -226,3 +226,16 @@ func TestStoppingTargetInheritsFromASourceWithoutACopy(t *testing.T) {
 	wantTransfers(t, "it has withdrawn", w.table, ev,
 		ownership.Recover{Shard: ownership.ShardEpoch{Epoch: w.shard().Epoch}, To: partner, ToInc: w.inc(partner), Known: processes})
 }
+
+func TestWithdrawnHostGetsNoLostShard(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(setup{})
+	w.apply(ownership.Fence{Node: owner, Inc: w.first})
+
+	for withdrawn, other := range map[segue.NodeID]segue.NodeID{partner: spare, spare: partner} {
+		ev := w.evidence()
+		ev.Members[withdrawn] = succession.Member{Leased: true, Heard: true, Withdrawn: true}
+		wantTransfers(t, "one host has withdrawn", w.table, ev, w.reassign(other, processes))
+	}
+}

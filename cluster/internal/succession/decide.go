@@ -194,7 +194,7 @@ func (d *decider) releaseUnused(o *orphan) {
 	}
 
 	owner := d.t.Members[o.Owner]
-	peers := placement.Hosts(d.t, func(m *ownership.Member) bool {
+	peers := placement.Hosts(d.candidates(o, placement.Any), func(m *ownership.Member) bool {
 		return m.Release == owner.Release && m.Storage() == owner.Storage() && d.ev.Members[m.Node].Leased
 	})
 
@@ -206,21 +206,17 @@ func (d *decider) releaseUnused(o *orphan) {
 // resume gives a shard in the shared store to a node that has verified its access to that store, preferably of the
 // owner's release. It records a loss only if the owner was forced to leave and no other host uses the store.
 func (d *decider) resume(o *orphan) {
-	sharing := *d.t
-	sharing.Members = maps.Clone(d.t.Members)
+	sharing := d.candidates(o, func(m *ownership.Member) bool {
+		return shares(d.t, m.Node) && d.ev.Members[m.Node].Heard && !d.t.Profiles[m.Node].Unverified
+	})
 
-	for id, m := range sharing.Members {
-		m.Hosting = m.Hosting && shares(d.t, id) && d.ev.Members[id].Heard && !d.t.Profiles[id].Unverified
-		sharing.Members[id] = m
-	}
-
-	if to, ok := d.load.Take(placement.Hosts(&sharing, placement.OfRelease(d.t.Members[o.Owner].Release))); ok {
+	if to, ok := d.load.Take(placement.Hosts(sharing, placement.OfRelease(d.t.Members[o.Owner].Release))); ok {
 		d.give(o, to, 0)
 
 		return
 	}
 
-	to, ok := placement.Successor(&sharing, o.id, d.load)
+	to, ok := placement.Successor(sharing, o.id, d.load)
 	abandoned := d.ev.Members[o.Owner].Abandoned
 
 	switch {
@@ -266,7 +262,7 @@ func (d *decider) lose(o *orphan) {
 		lost = max(lost, 1)
 	}
 
-	if to, ok := placement.Successor(d.t, o.id, d.load); ok {
+	if to, ok := placement.Successor(d.candidates(o, placement.Any), o.id, d.load); ok {
 		d.give(o, to, lost)
 	}
 }
