@@ -56,6 +56,18 @@ func TestExploreMedium(t *testing.T) {
 
 func TestExploreMediumRestarts(t *testing.T) { exploreRestartPlans(t, 3) }
 
+// The shard is lost with its new owner, while the only copy of its quarantined process is on the disk of the former one.
+func TestExploreMediumRestartsWithoutTheShard(t *testing.T) {
+	for name, p := range map[string]restartPlan{
+		"a crash in the restore": {kinds: "s c c"},
+		"an embedded store":      {kinds: "c c f", storage: ownership.StorageLocal},
+	} {
+		p.misfit, p.faults = true, 3
+
+		t.Run(name, p.run)
+	}
+}
+
 func TestExploreMediumRestartsOfThree(t *testing.T) {
 	const local = ownership.StorageLocal
 

@@ -136,6 +136,10 @@ func (s *site) beginRestore(x int) {
 		d.attempts = append(slices.Clip(d.attempts), n.self.Inc)
 	}
 
+	if !s.apart() {
+		s.resolve(x, victimShard, view.Peer{})
+	}
+
 	s.follow(x)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/checkpoint"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 )
@@ -19,7 +20,7 @@ const restoreStall = 2 * time.Second
 const firstTurnWait = time.Minute
 
 // Begin resumes a restore that a crash interrupted, and keeps the node from serving until [Restorer.Finish], so
-// that this one can be repeated too. It precedes [Restorer.SkipTo].
+// that this one can be repeated too. It follows [Restorer.Regroup], and precedes [Restorer.SkipTo].
 func (r *Restorer) Begin(lc *lifecycle.State) {
 	for id := range r.Dir.Pending() {
 		var owner segue.Incarnation
@@ -35,6 +36,17 @@ func (r *Restorer) Begin(lc *lifecycle.State) {
 	}
 
 	lc.Restoring.Store(r.Dir.BeginRestore(lc.Cluster.Inc()))
+	r.withdrawRejoined()
+}
+
+// withdrawRejoined settles the saved processes whose quarantine has ended, and which [Restorer.Regroup] could not move
+// to their home shards. No later entry would name them, so their offer would hold back those of later incarnations.
+func (r *Restorer) withdrawRejoined() {
+	for id := range r.Dir.Pending() {
+		if _, apart := r.quarantined[id]; !apart && uint32(id) >= r.Cluster.Shards() {
+			r.Dir.Resolve(id, checkpoint.Owner{})
+		}
+	}
 }
 
 // Finish lets the node serve once its checkpoints are in memory.
