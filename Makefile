@@ -10,7 +10,7 @@ PKG  ?= ./...
 # More flags for "make test" and "make scenarios".
 TEST_FLAGS ?=
 # The other modules that "make build", "make test", "make lint" and "make race" cover.
-MODULES ?= otelsegue test/external
+MODULES ?= otelsegue test/external test/kubernetes
 # The commits that "make api" compares with.
 RELEASED ?= $(shell cat .ci/released)
 EXTERNAL := $(GO) -C test/external
@@ -74,6 +74,7 @@ build: ## compile and vet everything for this platform
 	$(GO) build $(PKG)
 	$(GO) vet $(PKG)
 	for module in $(MODULES); do $(GO) -C $$module build ./...; done
+	[[ "$(MODULES)" != *test/kubernetes* ]] || $(GO) -C test/kubernetes vet -tags kubernetes .
 
 darwin: ## check that everything compiles for macOS
 	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
@@ -241,6 +242,7 @@ tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
 	$(GO) -C otelsegue mod tidy -diff
 	$(EXTERNAL) mod tidy -diff
+	$(GO) -C test/kubernetes mod tidy -diff
 	$(GO) -C .ci/apicheck mod tidy -diff
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify
@@ -394,9 +396,12 @@ dist/systemd.tar:
 	$(AS_ROOT) debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus bookworm "$$root/debian" >/dev/null; \
 	mkdir -p dist; $(AS_ROOT) tar -C "$$root/debian" --exclude=./var/cache/apt -c . >$@.part; mv $@.part $@
 
-.PHONY: chart kube
+.PHONY: chart kube kubernetes
 chart: ## lint, render and strictly decode the Helm chart
 	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1 -timeout 1h
+
+kubernetes: ## run the chart on a real Kubernetes cluster, whose first build takes 25 CPU minutes; TESTS selects some; needs root and containerd
+	$(GO) -C test/kubernetes test -tags kubernetes -count=1 -timeout=1h -parallel=$(or $(PARALLEL),8) -v -run '$(TESTS)' .
 
 kube: ## replay Kubernetes rolling updates of the chart in Docker; no real cluster
 	$(GO) test -count=1 -tags container -timeout 20m -v ./test/kube

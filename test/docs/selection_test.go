@@ -17,6 +17,9 @@ import (
 var nightlyOnly = regexp.MustCompile(
 	`^Test(ExploreLarge\w*|Soak|Peers|FanOut|MutantsAreStopped|OneNodeAtATime|FaultyRoutes|Outages|MixedVersions|Throttled)$`)
 
+// nightlyModule is the suite that compiles Kubernetes.
+const nightlyModule = "test/kubernetes"
+
 var (
 	makeVariable  = regexp.MustCompile(`(?m)^([A-Z_]+) *[?:]= *(.*)$`)
 	makeReference = regexp.MustCompile(`\$\([^()]*\)`)
@@ -216,7 +219,7 @@ func TestEverySuiteRuns(t *testing.T) {
 
 	for _, f := range tests {
 		script := ".ci/run"
-		if nightlyOnly.MatchString(f.name) {
+		if nightlyOnly.MatchString(f.name) || f.module == nightlyModule {
 			script = ".ci/nightly"
 		}
 

@@ -1,0 +1,206 @@
+//go:build kubernetes && linux
+
+package kubernetes_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/fleet/workload"
+)
+
+const (
+	campaignCount = 48
+	writePause    = 3 * time.Second // of each campaign's writer
+
+	pageCount    = 64
+	visitPause   = 200 * time.Millisecond
+	visitTimeout = 10 * time.Second
+)
+
+// A traffic is two clients of an installation's client Service. The workload repeats each write until its outcome is
+// known, to prove that no acknowledged write is lost or doubled. The visitor sends writes at a fixed rate, each once and
+// on a new connection, to count failed requests.
+type traffic struct {
+	*workload.Workload
+
+	i           *installation
+	campaigns   []*workload.Campaign
+	addr, token string
+	stop        func() // ends both clients, and waits for their requests
+
+	mu       sync.Mutex // guards the fields below
+	visits   int
+	failures []failure
+}
+
+// A failure is a request of the visitor that did not succeed.
+type failure struct {
+	sent, ended time.Time
+	connected   bool // a pod accepted the connection
+	status      int  // 0 without a response
+	err         error
+}
+
+func (f failure) String() string {
+	return fmt.Sprintf("%s after %v, connected=%t: %s",
+		f.sent.UTC().Format("15:04:05.000"), f.ended.Sub(f.sent).Round(time.Millisecond), f.connected, strings.TrimSpace(f.err.Error()))
+}
+
+// write opens the campaigns and starts both clients. The test fails as soon as the workload finds a lost write.
+func (i *installation) write() *traffic {
+	i.t.Helper()
+
+	tr := i.openCampaigns(func(err error) { i.t.Error(err) })
+	tr.start()
+
+	return tr
+}
+
+// openCampaigns returns a traffic that has not started. OnFailure is that of [workload.Config].
+func (i *installation) openCampaigns(onFailure func(error)) *traffic {
+	i.t.Helper()
+
+	service, err := get[struct{ Spec struct{ ClusterIP string } }](i.t.Context(), i.path("services/"+app))
+	fleettest.Must(i.t, err)
+
+	secret, err := get[struct{ Data map[string][]byte }](i.t.Context(), i.path("secrets/"+app))
+	fleettest.Must(i.t, err)
+
+	tr := &traffic{
+		i: i, campaigns: workload.Campaigns(campaignCount),
+		addr: net.JoinHostPort(service.Spec.ClusterIP, "80"), token: strings.TrimSpace(string(secret.Data["gateway-token"])),
+	}
+
+	// The keys are unique, so that an installation can have several traffics.
+	run := nameCount.Add(1)
+	for _, c := range tr.campaigns {
+		c.Key = fmt.Sprint(c.Key, "-", run)
+	}
+
+	tr.Workload = workload.New(workload.Config{
+		Gateways:       func() []string { return []string{tr.addr} },
+		Token:          tr.token,
+		Retry:          func(*workload.CallError) bool { return true },
+		Timeout:        patience,
+		AttemptTimeout: visitTimeout,
+		OnFailure:      onFailure,
+	})
+	i.t.Cleanup(tr.Close)
+	fleettest.Must(i.t, tr.Open(i.t.Context(), tr.campaigns))
+
+	return tr
+}
+
+// start starts both clients, and waits until the workload has written. It may be called again after stop.
+func (tr *traffic) start() {
+	t := tr.i.t
+	t.Helper()
+
+	before := tr.Stats().Acknowledged
+
+	stopWrites := tr.Start(t.Context(), workload.Traffic{
+		Writers:  workload.RoundRobin(tr.campaigns, len(tr.campaigns)),
+		Pause:    writePause,
+		Tolerate: func(_ *workload.Campaign, err error) bool { return workload.Rejected(err) },
+	})
+
+	var visiting sync.WaitGroup
+
+	active, stopVisits := context.WithCancel(t.Context())
+
+	visiting.Go(func() {
+		for n := 0; clock.Pause(active, visitPause); n++ {
+			visiting.Go(func() { tr.visit(n % pageCount) })
+		}
+	})
+
+	tr.stop = func() {
+		stopVisits()
+		stopWrites()
+		visiting.Wait()
+	}
+	t.Cleanup(tr.stop)
+
+	tr.i.await("the writes have begun", func() error {
+		if n := tr.Stats().Acknowledged - before; n < campaignCount/2 {
+			return fmt.Errorf("%d are acknowledged", n)
+		}
+
+		return nil
+	})
+}
+
+var visitor = &http.Client{Timeout: visitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+
+func (tr *traffic) visit(page int) {
+	var connected atomic.Bool
+
+	ctx := httptrace.WithClientTrace(context.Background(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	sent := time.Now()
+
+	r, err := fleet.Post(ctx, visitor, fmt.Sprintf("http://%s/v1/call/page/p%d/visit", tr.addr, page), "{}",
+		"Content-Type", "application/json", "Authorization", "Bearer "+tr.token)
+
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+
+	tr.visits++
+
+	if err != nil {
+		tr.failures = append(tr.failures, failure{sent: sent, ended: time.Now(), connected: connected.Load(), status: r.Status, err: err})
+	}
+}
+
+// failed returns the failed requests so far, in the order in which they were sent.
+func (tr *traffic) failed() []failure {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+
+	return slices.SortedFunc(slices.Values(tr.failures), func(a, b failure) int { return a.sent.Compare(b.sent) })
+}
+
+// verify ends the traffic. It requires that every acknowledged write took effect once, and that the cluster reports no loss.
+func (tr *traffic) verify() {
+	t := tr.i.t
+	t.Helper()
+
+	tr.stop()
+	tr.i.logf("%v; without retries, %d of %d requests failed", tr.Stats(), len(tr.failed()), tr.visits)
+	fleettest.Must(t, tr.Check(t.Context()))
+
+	s, err := tr.i.status()
+	fleettest.Must(t, err)
+
+	if s.Losses != (admin.LossCounts{}) {
+		t.Errorf("the cluster reports the losses %+v", s.Losses)
+	}
+}
+
+// verifyFlawless is verify, and also requires that no request has failed.
+func (tr *traffic) verifyFlawless() {
+	t := tr.i.t
+	t.Helper()
+
+	tr.verify()
+
+	if n := tr.Stats().Rejected; n > 0 {
+		t.Errorf("a handler failed %d writes", n)
+	}
+
+	for _, f := range tr.failed() {
+		t.Errorf("a request failed: %v", f)
+	}
+}
