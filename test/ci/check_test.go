@@ -38,7 +38,7 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 	}
 
 	// The machine lacks redis-server, and the replay of Kubernetes needs Docker.
-	if !strings.Contains(output, ".ci/run redis kube\n") {
+	if !strings.Contains(output, ".ci/run redis kube\n") || !strings.Contains(output, ".ci/nightly kubernetes\n") {
 		t.Errorf("the output does not name the suites that did not run:\n%s", output)
 	}
 }

@@ -86,10 +86,12 @@ func TestSuitesOfChangedPathsExist(t *testing.T) {
 		t.Fatal(".ci/suites has no row")
 	}
 
+	scripts := map[string]string{"here": ".ci/run", "ci": ".ci/run", "night": ".ci/nightly"}
+
 	for _, row := range rows {
-		name, where := row[1], row[2]
-		if !strings.Contains(read(t, ".ci/run"), "section "+name+" ") || (where != "here" && where != "ci") {
-			t.Errorf(`.ci/suites: %s is not a section of .ci/run, or is marked neither "here" nor "ci"`, name)
+		name, script := row[1], scripts[row[2]]
+		if script == "" || !strings.Contains(read(t, script), "section "+name+" ") {
+			t.Errorf(".ci/suites: %s is not a section of the script that the mark %q stands for", name, row[2])
 		}
 
 		for path := range strings.FieldsSeq(row[3]) {
