@@ -41,22 +41,22 @@ type traffic struct {
 	addr, token string
 	stop        func() // ends both clients, and waits for their requests
 
-	mu       sync.Mutex // guards the fields below
-	visits   int
-	failures []failure
+	mu     sync.Mutex // guards the field below
+	visits []visit
 }
 
-// A failure is a request of the visitor that did not succeed.
-type failure struct {
+// A visit is a request of the visitor.
+type visit struct {
 	sent, ended time.Time
-	connected   bool // a pod accepted the connection
-	status      int  // 0 without a response
-	err         error
+	connected   bool  // a pod accepted the connection
+	status      int   // 0 without a response
+	err         error // nil if it succeeded
 }
 
-func (f failure) String() string {
-	return fmt.Sprintf("%s after %v, connected=%t: %s",
-		f.sent.UTC().Format("15:04:05.000"), f.ended.Sub(f.sent).Round(time.Millisecond), f.connected, strings.TrimSpace(f.err.Error()))
+func (v visit) took() time.Duration { return v.ended.Sub(v.sent).Round(time.Millisecond) }
+
+func (v visit) String() string {
+	return fmt.Sprintf("sent at %s, took %v, connected=%t: %v", v.sent.UTC().Format("15:04:05.000"), v.took(), v.connected, v.err)
 }
 
 // write opens the campaigns and starts both clients. The test fails as soon as the workload finds a lost write.
@@ -134,13 +134,16 @@ func (tr *traffic) start() {
 	}
 	t.Cleanup(tr.stop)
 
-	tr.i.await("the writes have begun", func() error {
-		if n := tr.Stats().Acknowledged - before; n < campaignCount/2 {
-			return fmt.Errorf("%d are acknowledged", n)
-		}
+	tr.i.await("the writes have begun", func() error { return tr.acknowledged(before + campaignCount/2) })
+}
 
-		return nil
-	})
+// acknowledged checks that the workload has had at least so many writes acknowledged.
+func (tr *traffic) acknowledged(want int64) error {
+	if n := tr.Stats().Acknowledged; n < want {
+		return fmt.Errorf("%d of %d writes are acknowledged", n, want)
+	}
+
+	return nil
 }
 
 var visitor = &http.Client{Timeout: visitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -157,20 +160,22 @@ func (tr *traffic) visit(page int) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 
-	tr.visits++
-
-	if err != nil {
-		tr.failures = append(tr.failures, failure{sent: sent, ended: time.Now(), connected: connected.Load(), status: r.Status, err: err})
-	}
+	tr.visits = append(tr.visits, visit{sent: sent, ended: time.Now(), connected: connected.Load(), status: r.Status, err: err})
 }
 
-// failed returns the failed requests so far, in the order in which they were sent.
-func (tr *traffic) failed() []failure {
+// visited returns the requests that have ended and that match, in the order in which they were sent.
+func (tr *traffic) visited(match func(visit) bool) []visit {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 
-	return slices.SortedFunc(slices.Values(tr.failures), func(a, b failure) int { return a.sent.Compare(b.sent) })
+	visits := slices.DeleteFunc(slices.Clone(tr.visits), func(v visit) bool { return !match(v) })
+	slices.SortFunc(visits, func(a, b visit) int { return a.sent.Compare(b.sent) })
+
+	return visits
 }
+
+// failed returns the failed requests so far.
+func (tr *traffic) failed() []visit { return tr.visited(func(v visit) bool { return v.err != nil }) }
 
 // verify ends the traffic. It requires that every acknowledged write took effect once, and that the cluster reports no loss.
 func (tr *traffic) verify() {
@@ -178,7 +183,7 @@ func (tr *traffic) verify() {
 	t.Helper()
 
 	tr.stop()
-	tr.i.logf("%v; without retries, %d of %d requests failed", tr.Stats(), len(tr.failed()), tr.visits)
+	tr.i.logf("%v; without retries, %d of %d requests failed", tr.Stats(), len(tr.failed()), len(tr.visits))
 	fleettest.Must(t, tr.Check(t.Context()))
 
 	s, err := tr.i.status()
@@ -200,7 +205,16 @@ func (tr *traffic) verifyFlawless() {
 		t.Errorf("a handler failed %d writes", n)
 	}
 
+	tr.requireNoFailureSince(time.Time{})
+}
+
+// requireNoFailureSince requires that no request failed that was sent after a time.
+func (tr *traffic) requireNoFailureSince(since time.Time) {
+	tr.i.t.Helper()
+
 	for _, f := range tr.failed() {
-		t.Errorf("a request failed: %v", f)
+		if f.sent.After(since) {
+			tr.i.t.Errorf("a request failed: %v", f)
+		}
 	}
 }

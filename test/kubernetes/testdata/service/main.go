@@ -179,7 +179,9 @@ func forwardToAdmin(outer net.Conn) {
 }
 
 // exhaustMemory fills 2 GiB, unless the kernel kills the process first.
-func exhaustMemory(net.Conn) {
+func exhaustMemory(conn net.Conn) {
+	defer conn.Close()
+
 	ballast := bytes.Repeat([]byte{1}, 2<<30)
 
 	log.Fatalf("the container has no memory limit below %d bytes", len(ballast))
