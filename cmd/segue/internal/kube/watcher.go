@@ -86,9 +86,9 @@ func (w *Watcher) Poll(ctx context.Context) (Report, error) {
 		return Report{Text: c.Message}, nil
 	}
 
-	return Report{
-		Text: fmt.Sprintf("%d of %d new pods are ready; %s", s.new, s.Spec.Replicas, phrase.Plural(s.old, "old pod remains", "old pods remain")),
-	}, nil
+	remaining := phrase.Plural(s.old, "old pod remains", "old pods remain")
+
+	return Report{Text: fmt.Sprintf("%d of %d new pods are ready; %s", s.new, s.Spec.Replicas, remaining)}, nil
 }
 
 // examine finds out why pods are unready. Segue's verdict applies to all pods of a release, so it asks only one of
