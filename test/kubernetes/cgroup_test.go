@@ -37,22 +37,36 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// createCgroup creates a cgroup whose parent exists. It has the CPU weight of ten processes, so that pods do not
-// starve beside the control plane and the tests.
+// divideCPU creates the run's cgroup with two of equal weight in it: one for all pods, and one for this process and its
+// descendants. On a busy host, neither the pods nor the kubelets and the control plane then starve.
+func divideCPU(run string) error {
+	errs := []error{createCgroup(run), createCgroup(run + "/pods"), createCgroup(run + "/control")}
+
+	for _, hierarchy := range hierarchies() {
+		if dir := filepath.Join(hierarchy, run, "control"); hierarchy == cgroupMount || exists(filepath.Join(dir, "cpu.shares")) {
+			errs = append(errs, os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte("0"), 0))
+		}
+	}
+
+	return errors.Join(errs...)
+}
+
+// createCgroup creates a cgroup whose parent exists. It has ten times the default CPU weight, to prevail over compilers.
 func createCgroup(name string) error {
 	var errs []error
 
 	for _, hierarchy := range hierarchies() {
 		dir := filepath.Join(hierarchy, name)
+		if hierarchy == cgroupMount {
+			errs = append(errs, os.WriteFile(filepath.Join(dir, "..", "cgroup.subtree_control"), []byte("+cpu +cpuset +memory +pids"), 0))
+		}
+
 		errs = append(errs, os.Mkdir(dir, 0o755))
 
 		settings := map[string][]byte{"cpu.shares": []byte("10240"), "cpu.weight": []byte("1000")}
 		settings["cpuset.cpus"], _ = os.ReadFile(filepath.Join(dir, "..", "cpuset.cpus"))
 		settings["cpuset.mems"], _ = os.ReadFile(filepath.Join(dir, "..", "cpuset.mems"))
 
-		if hierarchy == cgroupMount {
-			settings["cgroup.subtree_control"] = []byte("+cpu +cpuset +memory +pids")
-		}
 
 		for file, value := range settings {
 			if path := filepath.Join(dir, file); exists(path) {

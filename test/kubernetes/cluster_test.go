@@ -82,7 +82,7 @@ func prepareFiles() error {
 	errs := []error{
 		os.MkdirAll(bin, 0o755), os.Mkdir(inMemory, 0o755), os.Mkdir(tmp, 0o755), os.Setenv("TMPDIR", tmp),
 		mount("proc", "/proc", "proc", 0), mount("tmpfs", inMemory, "tmpfs", 0), mount("tmpfs", "/dev/shm", "tmpfs", 0),
-		createCgroup(filepath.Base(work)),
+		divideCPU(filepath.Base(work)),
 	}
 
 	for name := range strings.FieldsSeq("etcd coredns apiserver controllers scheduler proxy kubelet kubectl helm") {

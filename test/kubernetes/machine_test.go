@@ -39,7 +39,7 @@ func (m *machine) dir() string    { return filepath.Join(work, "machines", m.nam
 func (m *machine) ip() string     { return fmt.Sprint("198.18.0.", 10+m.number) }
 func (m *machine) mac() string    { return fmt.Sprintf("02:00:00:00:01:%02x", m.number) }
 func (m *machine) subnet() string { return fmt.Sprintf("198.19.%d.0/24", m.number) }
-func (m *machine) cgroup() string { return "/" + filepath.Base(work) + "/" + m.name }
+func (m *machine) cgroup() string { return "/" + filepath.Base(work) + "/pods/" + m.name }
 
 // A pool is a set of machines, each in a zone of its own.
 type pool struct {
