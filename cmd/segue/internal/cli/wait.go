@@ -37,7 +37,7 @@ The address need not be reachable yet. Exits with 7 after --timeout (default 1m)
 deployment=[NAMESPACE/]NAME stands alone, and uses kubectl instead of the address. It holds once the
 current pod template of that Kubernetes Deployment has taken over. It prints the reason and exits with
 12 if Segue rejects the release, 13 if its pods cannot start, and 11 if another deploy replaces it.
-Its --timeout defaults to 15m, and its --interval to 2s.`,
+Its --timeout defaults to 15m, and its --interval to 5s.`,
 		Example: "  segue wait leader members=3\n  segue wait release=1.0.1:3 --timeout 2m\n  segue wait deployment=shop",
 		GroupID: groupScript,
 		Args:    cobra.MinimumNArgs(1),

@@ -13,8 +13,11 @@ import (
 
 const (
 	defaultDeploymentWait = 15 * time.Minute // the chart's progressDeadlineSeconds
-	deploymentInterval    = 2 * time.Second
+	deploymentInterval    = 5 * time.Second
 	kubectlTimeout        = time.Minute // for all commands of one poll
+
+	// firstAttempts is the number of failed polls that prove a wrong name or missing rights, unless one has succeeded.
+	firstAttempts = 3
 )
 
 // waitForDeployment waits for the condition deployment=[NAMESPACE/]NAME.
@@ -32,24 +35,26 @@ func (a *app) waitForDeployment(ctx context.Context, value string, interval time
 	defer cancel()
 
 	w := kube.Watcher{Cluster: kube.Kubectl{Namespace: namespace}, Name: name, Readiness: readiness, Now: a.Now}
-	found := false
+	found, failures := false, 0
 
 	return a.await(ctx, interval, "no response from kubectl", func(ctx context.Context) (string, error) {
 		once, cancel := context.WithTimeout(ctx, kubectlTimeout)
 		defer cancel()
 
 		r, err := w.Poll(once)
-
-		switch {
-		case err == nil:
+		if err == nil {
 			found = true
 
 			return r.Text, a.deployFailure(r)
-		case found || ctx.Err() != nil:
-			return err.Error(), nil
 		}
 
-		return "", err // a wrong name or missing rights
+		failures++
+
+		if !found && failures >= firstAttempts && ctx.Err() == nil {
+			return "", err
+		}
+
+		return err.Error(), nil
 	})
 }
 

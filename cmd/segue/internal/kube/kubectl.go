@@ -28,7 +28,7 @@ func (k Kubectl) Output(ctx context.Context, args ...string) ([]byte, error) {
 
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, failure(cmd, stderr, err)
+		return nil, failure(ctx, cmd, stderr, err)
 	}
 
 	return out, nil
@@ -48,7 +48,7 @@ func (k Kubectl) Forward(ctx context.Context, pod string, port int, use func(add
 	}
 
 	if err != nil {
-		return failure(cmd, stderr, err)
+		return failure(ctx, cmd, stderr, err)
 	}
 
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
@@ -62,7 +62,7 @@ func (k Kubectl) Forward(ctx context.Context, pod string, port int, use func(add
 		}
 	}
 
-	return failure(cmd, stderr, cmd.Wait())
+	return failure(ctx, cmd, stderr, cmd.Wait())
 }
 
 func (k Kubectl) command(ctx context.Context, args ...string) (*exec.Cmd, *bytes.Buffer) {
@@ -78,6 +78,8 @@ func (k Kubectl) command(ctx context.Context, args ...string) (*exec.Cmd, *bytes
 	return cmd, stderr
 }
 
-func failure(cmd *exec.Cmd, stderr *bytes.Buffer, err error) error {
+func failure(ctx context.Context, cmd *exec.Cmd, stderr *bytes.Buffer, err error) error {
+	err = cmp.Or(ctx.Err(), err)
+
 	return fmt.Errorf("kubectl %s: %s", cmd.Args[1], cmp.Or(strings.TrimSpace(stderr.String()), fmt.Sprint(err)))
 }
