@@ -67,7 +67,6 @@ func createCgroup(name string) error {
 		settings["cpuset.cpus"], _ = os.ReadFile(filepath.Join(dir, "..", "cpuset.cpus"))
 		settings["cpuset.mems"], _ = os.ReadFile(filepath.Join(dir, "..", "cpuset.mems"))
 
-
 		for file, value := range settings {
 			if path := filepath.Join(dir, file); exists(path) {
 				errs = append(errs, os.WriteFile(path, value, 0))

@@ -28,6 +28,9 @@ const (
 	services  = "198.18.128.0/24"
 )
 
+// oneThread saves a third of the CPU time of mostly idle Go programs, dozens of which share the host.
+const oneThread = "GOMAXPROCS=1"
+
 // patience bounds every wait. It is reached only when a test fails.
 const patience = 6 * time.Minute
 
@@ -187,7 +190,7 @@ func daemon(dir, name string, args ...string) error {
 	}
 
 	cmd := exec.CommandContext(context.Background(), name, args...)
-	cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "GOGC=200"}
+	cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "GOGC=200", oneThread}
 	cmd.Stdout, cmd.Stderr = log, log
 
 	return cmd.Start()

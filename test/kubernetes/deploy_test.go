@@ -68,7 +68,10 @@ func TestBadReleases(t *testing.T) {
 	forEachSurge(t, func(t *testing.T, i *installation) {
 		t.Helper()
 
-		tr := i.write()
+		tr := i.openCampaigns(func(err error) { t.Error(err) })
+		tr.pause = time.Second // the gates need some calls of each handler in every stage
+		tr.start()
+
 		rolledBack := func(release string) error { return i.rolloutIs(release, admin.RolledBack) }
 
 		i.deployBad(erring, rolledBack)

@@ -107,7 +107,8 @@ func (a *archive) addService(source, programs string, faultByRelease map[string]
 
 	configs := map[string]string{}
 	for release, fault := range faultByRelease {
-		configs[repository+":"+release] = fmt.Sprintf(`"Entrypoint": ["/service"], "Env": ["RELEASE=%s", "FAULT=%s"]`, release, fault)
+		configs[repository+":"+release] = fmt.Sprintf(`"Entrypoint": ["/service"], "Env": ["RELEASE=%s", "FAULT=%s", %q]`,
+			release, fault, oneThread)
 	}
 
 	return a.add(configs, service, cli)

@@ -23,11 +23,13 @@ import (
 
 const (
 	campaignCount = 48
-	writePause    = 3 * time.Second // of each campaign's writer
 
-	pageCount    = 64
-	visitPause   = 200 * time.Millisecond
-	visitTimeout = 10 * time.Second
+	pageCount  = 64
+	visitPause = 200 * time.Millisecond
+
+	// A connection to a machine without power fails after connectTimeout. A node answers within its call timeout of 30 s.
+	connectTimeout = 10 * time.Second
+	visitTimeout   = 40 * time.Second
 )
 
 // A traffic is two clients of an installation's client Service. The workload repeats each write until its outcome is
@@ -39,7 +41,8 @@ type traffic struct {
 	i           *installation
 	campaigns   []*workload.Campaign
 	addr, token string
-	stop        func() // ends both clients, and waits for their requests
+	pause       time.Duration // of each campaign's writer
+	stop        func()        // ends both clients, and waits for their requests
 
 	mu     sync.Mutex // guards the field below
 	visits []visit
@@ -80,7 +83,7 @@ func (i *installation) openCampaigns(onFailure func(error)) *traffic {
 	fleettest.Must(i.t, err)
 
 	tr := &traffic{
-		i: i, campaigns: workload.Campaigns(campaignCount),
+		i: i, pause: 3 * time.Second, campaigns: workload.Campaigns(campaignCount),
 		addr: net.JoinHostPort(service.Spec.ClusterIP, "80"), token: strings.TrimSpace(string(secret.Data["gateway-token"])),
 	}
 
@@ -95,7 +98,7 @@ func (i *installation) openCampaigns(onFailure func(error)) *traffic {
 		Token:          tr.token,
 		Retry:          func(*workload.CallError) bool { return true },
 		Timeout:        patience,
-		AttemptTimeout: visitTimeout,
+		AttemptTimeout: connectTimeout,
 		OnFailure:      onFailure,
 	})
 	i.t.Cleanup(tr.Close)
@@ -113,7 +116,7 @@ func (tr *traffic) start() {
 
 	stopWrites := tr.Start(t.Context(), workload.Traffic{
 		Writers:  workload.RoundRobin(tr.campaigns, len(tr.campaigns)),
-		Pause:    writePause,
+		Pause:    tr.pause,
 		Tolerate: func(_ *workload.Campaign, err error) bool { return workload.Rejected(err) },
 	})
 
@@ -146,7 +149,9 @@ func (tr *traffic) acknowledged(want int64) error {
 	return nil
 }
 
-var visitor = &http.Client{Timeout: visitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+var visitor = &http.Client{Timeout: visitTimeout, Transport: &http.Transport{
+	DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
+}}
 
 func (tr *traffic) visit(page int) {
 	var connected atomic.Bool
