@@ -98,7 +98,14 @@ func (f *CookieFiles) Adopt() error {
 
 // Forget removes the old cookie.
 func (f *CookieFiles) Forget() error {
-	switch err := os.Remove(f.path + PrevSuffix); {
+	prev := f.path + PrevSuffix
+
+	// On a read-only mount, removing a file fails even if it does not exist.
+	if _, err := os.Lstat(prev); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	switch err := os.Remove(prev); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
