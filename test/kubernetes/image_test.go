@@ -32,6 +32,7 @@ const (
 	erring       = "1.1.0" // fails every donation
 	crashing     = "1.2.0" // exits at its tenth donation
 	incompatible = "1.3.0" // changes the type of a field
+	miscounting  = "1.3.1" // answers queries differently
 	unstartable  = "1.4.0" // exits at its start
 	fixed        = "1.5.0" // a good release after the bad ones
 )
@@ -39,7 +40,7 @@ const (
 var (
 	faults = map[string]string{
 		first: "", second: "", third: "", fixed: "",
-		erring: "errors", crashing: "crash", incompatible: "incompatible", unstartable: "start",
+		erring: "errors", crashing: "crash", incompatible: "incompatible", miscounting: "answers", unstartable: "start",
 	}
 
 	imageArchive = filepath.Join(inMemory, "images.tar")

@@ -124,6 +124,10 @@ func kind(fault string) node.Kind {
 	}
 
 	return kindOf(donate, func(_ *node.Turn, c *campaign, _ empty) (report, error) {
+		if fault == "answers" {
+			return report{}, nil
+		}
+
 		return report{Cents: c.Cents, Donations: c.Donated.Len(), Donated: c.Donated}, nil
 	})
 }
