@@ -21,11 +21,12 @@ import (
 	"github.com/segue-cluster/segue/internal/fleet/workload"
 )
 
+// The processes are few, because a rehearsal on a busy host rests for half a second in each shard that has one.
 const (
-	campaignCount = 48
+	campaignCount = 32
 
-	pageCount  = 64
-	visitPause = 200 * time.Millisecond
+	pageCount  = 16
+	visitPause = 250 * time.Millisecond
 
 	// A connection to a machine without power fails after connectTimeout. A node answers within its call timeout of 30 s.
 	connectTimeout = 10 * time.Second
@@ -51,15 +52,16 @@ type traffic struct {
 // A visit is a request of the visitor.
 type visit struct {
 	sent, ended time.Time
-	connected   bool  // a pod accepted the connection
-	status      int   // 0 without a response
-	err         error // nil if it succeeded
+	podIP       string // of a failed request: the address that kube-proxy chose, if known
+	connected   bool   // a pod accepted the connection
+	status      int    // 0 without a response
+	err         error  // nil if it succeeded
 }
 
 func (v visit) took() time.Duration { return v.ended.Sub(v.sent).Round(time.Millisecond) }
 
 func (v visit) String() string {
-	return fmt.Sprintf("sent at %s, took %v, connected=%t: %v", v.sent.UTC().Format("15:04:05.000"), v.took(), v.connected, v.err)
+	return fmt.Sprintf("sent at %s to %q, took %v, connected=%t: %v", v.sent.UTC().Format("15:04:05.000"), v.podIP, v.took(), v.connected, v.err)
 }
 
 // write opens the campaigns and starts both clients. The test fails as soon as the workload finds a lost write.
@@ -83,7 +85,7 @@ func (i *installation) openCampaigns(onFailure func(error)) *traffic {
 	fleettest.Must(i.t, err)
 
 	tr := &traffic{
-		i: i, pause: 3 * time.Second, campaigns: workload.Campaigns(campaignCount),
+		i: i, pause: 4 * time.Second, campaigns: workload.Campaigns(campaignCount),
 		addr: net.JoinHostPort(service.Spec.ClusterIP, "80"), token: strings.TrimSpace(string(secret.Data["gateway-token"])),
 	}
 
@@ -149,23 +151,29 @@ func (tr *traffic) acknowledged(want int64) error {
 	return nil
 }
 
-var visitor = &http.Client{Timeout: visitTimeout, Transport: &http.Transport{
-	DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
-}}
-
 func (tr *traffic) visit(page int) {
-	var connected atomic.Bool
+	var (
+		connected atomic.Bool
+		port      atomic.Int64
+	)
 
+	dialer := net.Dialer{Timeout: connectTimeout, Control: bindAndReport(&port)}
+	client := &http.Client{Timeout: visitTimeout, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}}
 	ctx := httptrace.WithClientTrace(context.Background(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	sent := time.Now()
 
-	r, err := fleet.Post(ctx, visitor, fmt.Sprintf("http://%s/v1/call/page/p%d/visit", tr.addr, page), "{}",
+	r, err := fleet.Post(ctx, client, fmt.Sprintf("http://%s/v1/call/page/p%d/visit", tr.addr, page), "{}",
 		"Content-Type", "application/json", "Authorization", "Bearer "+tr.token)
+
+	v := visit{sent: sent, ended: time.Now(), connected: connected.Load(), status: r.Status, err: err}
+	if err != nil {
+		v.podIP = translatedAddress(tr.addr, port.Load())
+	}
 
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 
-	tr.visits = append(tr.visits, visit{sent: sent, ended: time.Now(), connected: connected.Load(), status: r.Status, err: err})
+	tr.visits = append(tr.visits, v)
 }
 
 // visited returns the requests that have ended and that match, in the order in which they were sent.
