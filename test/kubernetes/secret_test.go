@@ -48,7 +48,7 @@ func TestRotatedSecret(t *testing.T) {
 	i.requireCluster(id)
 	tr.verifyFlawless()
 
-	r, err := fleet.Post(t.Context(), visitor, "http://"+tr.addr+"/v1/call/page/p0/visit", "{}", "Authorization", "Bearer "+old)
+	r, err := fleet.Post(t.Context(), podClient, "http://"+tr.addr+"/v1/call/page/p0/visit", "{}", "Authorization", "Bearer "+old)
 	if r.Status != http.StatusUnauthorized {
 		t.Errorf("the old token gets status %d and the error %v, want 401", r.Status, err)
 	}
