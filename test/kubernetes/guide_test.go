@@ -41,7 +41,7 @@ func TestGuide(t *testing.T) {
 	saved := i.write()
 	saved.verifyFlawless()
 
-	if out := follow("Look at it"); !strings.Contains(out, "healthy") {
+	if out := follow("Look at it"); !strings.Contains(out, "HEALTHY") {
 		t.Errorf("the status is not healthy:\n%s", out)
 	}
 

@@ -86,7 +86,7 @@ func TestReleasesThatGetNoShard(t *testing.T) {
 	i.upgrade(second, "--set", "settings.hook-before-move="+refusingHook(t))
 	i.awaitFailure(exitRejected, `rejected: rollout \d+ to release 1\.0\.1.*before_move.*404`)
 
-	i.upgrade(unstartable, "--set", "settings.hook-before-move=null")
+	i.upgrade(unstartable, "--set", "settings.hook-before-move=")
 	i.awaitFailure(exitCannotStart, `injected crash at start\n.*has exited \d+ times, last with code 1`)
 
 	i.upgrade(third, "--set", "image.repository=localhost/missing")
