@@ -396,12 +396,9 @@ dist/systemd.tar:
 	$(AS_ROOT) debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus bookworm "$$root/debian" >/dev/null; \
 	mkdir -p dist; $(AS_ROOT) tar -C "$$root/debian" --exclude=./var/cache/apt -c . >$@.part; mv $@.part $@
 
-.PHONY: chart kube kubernetes
+.PHONY: chart kubernetes
 chart: ## lint, render and strictly decode the Helm chart
 	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1 -timeout 1h
 
 kubernetes: ## run the chart on a real Kubernetes cluster, whose first build takes 25 CPU minutes; TESTS selects some; needs root and containerd
 	$(GO) -C test/kubernetes test -tags kubernetes -count=1 -timeout=1h -parallel=$(or $(PARALLEL),6) -v -run '$(TESTS)' .
-
-kube: ## replay Kubernetes rolling updates of the chart in Docker; no real cluster
-	$(GO) test -count=1 -tags container -timeout 20m -v ./test/kube

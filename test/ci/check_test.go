@@ -32,13 +32,13 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 		"make chart",
 	}
 
-	got := m.called("make lint", "make test", "make scenarios", "make race", "make chart", "make redis", "make kube", "apt-get", "docker")
+	got := m.called("make lint", "make test", "make scenarios", "make race", "make chart", "make redis", "make kubernetes", "apt-get", "docker")
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("calls (-want +got):\n%s", diff)
 	}
 
-	// The machine lacks redis-server, and the replay of Kubernetes needs Docker.
-	if !strings.Contains(output, ".ci/run redis kube\n") || !strings.Contains(output, ".ci/nightly kubernetes\n") {
+	// The machine lacks redis-server, and the suite on Kubernetes is a nightly part.
+	if !strings.Contains(output, ".ci/run redis\n") || !strings.Contains(output, ".ci/nightly kubernetes\n") {
 		t.Errorf("the output does not name the suites that did not run:\n%s", output)
 	}
 }
