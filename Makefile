@@ -401,4 +401,4 @@ chart: ## lint, render and strictly decode the Helm chart
 	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1 -timeout 1h
 
 kubernetes: ## run the chart on a real Kubernetes cluster, whose first build takes 25 CPU minutes; TESTS selects some; needs root and containerd
-	$(GO) -C test/kubernetes test -tags kubernetes -count=1 -timeout=1h -parallel=$(or $(PARALLEL),6) -v -run '$(TESTS)' .
+	$(GO) -C test/kubernetes test -tags kubernetes -count=1 -timeout=1h -parallel=$(or $(PARALLEL),6) -v -run '$(TESTS)' ./...
