@@ -64,7 +64,8 @@ func startCluster() error {
 		return err
 	}
 
-	if shared, err = startPool("", 3); err != nil {
+	shared, err = startPool("", 3)
+	if err != nil {
 		return err
 	}
 

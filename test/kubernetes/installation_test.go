@@ -278,7 +278,7 @@ func (i *installation) settled(release string, replicas int) error {
 		return err
 	}
 
-	if s.Shards.Moving+s.Shards.Waiting+s.Shards.Unmirrored > 0 || s.Rollout != nil && !s.Rollout.Phase.Ended() {
+	if s.Shards.Moving+s.Shards.Waiting+s.Shards.Unmirrored > 0 || (s.Rollout != nil && !s.Rollout.Phase.Ended()) {
 		return fmt.Errorf("the shards are %+v, and the latest rollout is %+v", s.Shards, s.Rollout)
 	}
 
