@@ -64,11 +64,11 @@ func (i *installation) awaitNoPods() {
 	})
 }
 
-// loseAllPods kills the pods of the Deployment, and lets it replace them once they are gone.
+// loseAllPods kills the pods of the Deployment. A quota holds back their replacements until they are gone.
 func (i *installation) loseAllPods() {
 	i.t.Helper()
-	i.kubectl("scale", "deployment/"+app, "--replicas=0")
+	i.kubectl("create", "quota", "no-pods", "--hard=pods=0")
 	i.kubectl("delete", "pods", "--all", "--grace-period=1")
 	i.awaitNoPods()
-	i.kubectl("scale", "deployment/"+app, "--replicas=3")
+	i.kubectl("delete", "quota", "no-pods")
 }

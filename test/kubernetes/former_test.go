@@ -11,9 +11,9 @@ import (
 const formerCommit = "a39bc219"
 
 func TestFormerRelease(t *testing.T) {
-	t.Parallel()
+	formerChart := buildFormer(t, formerCommit) // before the other tests begin, whose pods the compiler would starve
 
-	formerChart := buildFormer(t, formerCommit)
+	t.Parallel()
 
 	t.Run("chart", func(t *testing.T) {
 		t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
@@ -25,15 +26,14 @@ func TestRotatedSecret(t *testing.T) {
 
 	next := i.awaitCookies("the pods see cookie.next", func(n admin.CookieNode) bool { return n.Next != "" }).Next
 
-	_, err := i.try("kubectl", "exec", "deployment/"+app, "--", "/segue", "cookie", "rotate")
-	if err == nil {
-		t.Fatal("the rotation has ended while the Secret has the old cookie")
+	_, err := i.try("kubectl", "exec", "deployment/"+app, "--", "/segue", "cookie", "rotate", "--timeout", patience.String())
+	if err == nil || !strings.Contains(err.Error(), "replace /run/segue/cookie first") {
+		t.Fatalf("want the rotation to stop while the Secret has the old cookie, got: %v", err)
 	}
 
-	i.logf("the rotation has stopped: %v", err)
 	i.patchSecret(`{"stringData": {"cookie": %q}, "data": {"cookie.next": null}}`, cookie)
 	i.awaitCookies("the pods see the new cookie", func(n admin.CookieNode) bool { return n.Uses == next && n.File == next })
-	i.segue("cookie", "rotate")
+	i.segue("cookie", "rotate", "--timeout", patience.String())
 	i.awaitCookies("the old cookie is refused", func(n admin.CookieNode) bool { return slices.Equal(n.Accepts, []string{next}) })
 
 	i.restart()
