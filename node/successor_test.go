@@ -111,6 +111,37 @@ func TestLastHostsWaitForSuccessors(t *testing.T) {
 	}
 }
 
+// The first nodes still have the votes when their successor is stopped, so they must wait for as long as it does.
+func TestStoppedSuccessorRenewsTheWait(t *testing.T) {
+	t.Parallel()
+
+	onLAN(t, func(t *testing.T, l *lan) {
+		t.Helper()
+
+		_, old := l.fill(t, l.pods(1, 2, 3))
+		cfg := l.pods(1, 2, 3, 4)
+
+		for _, n := range old {
+			n.Terminate()
+		}
+
+		time.Sleep(successorWait - 20*time.Second)
+		l.startPods(cfg, 4)
+		l.Await("the successor has joined", func() bool { return l.byID[4].Log.Has("msg=joined") })
+		time.Sleep(200 * time.Millisecond)
+		l.byID[4].Terminate()
+		time.Sleep(time.Minute)
+		l.startPods(cfg, 5)
+		l.WaitReady(l.byID[5])
+
+		for i := range podCounters {
+			wantAdd(t, l.byID[5], counterOf(i), 1, 2)
+		}
+
+		l.Kill(l.Nodes()...)
+	})
+}
+
 func TestWaitForASuccessorEnds(t *testing.T) {
 	t.Parallel()
 
@@ -140,6 +171,10 @@ func TestWaitForASuccessorEnds(t *testing.T) {
 
 				if took := time.Since(began); err != nil || took < tt.want || took > tt.want+5*time.Second { // simulated time
 					t.Errorf("the stop took %v and returned %v, want %v and no error", took, err, tt.want)
+				}
+
+				if warned := all[0].Log.Has("level=WARN", "no successor has joined"); warned != (tt.want > 0) {
+					t.Errorf("warned of the loss = %v after a wait of %v", warned, tt.want)
 				}
 			})
 		})

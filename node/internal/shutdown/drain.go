@@ -127,10 +127,9 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 	wait := dr.successorWait(ctx)
 	dr.Lifecycle.AwaitsSuccessor.Store(wait > 0)
 
+	watcher.Go(func() { dr.awaitSuccessor(ctx, wait) })
 	watcher.Go(func() {
-		dr.awaitSuccessor(ctx, wait)
-
-		if dr.DataDir != "" {
+		if dr.DataDir != "" && clock.Pause(ctx, wait) {
 			watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })
 			watcher.Go(func() { cancel(watchAbsentOwners(ctx, dr.Cluster)) })
 		}
