@@ -195,7 +195,8 @@ func TestClusterFormsAgainOnlyWithoutOtherNodes(t *testing.T) {
 		l.startPods(cfg, 4, 5, 6)
 		time.Sleep(10 * time.Minute)
 		l.awaitPage(l.byID[4], "/readyz", http.StatusServiceUnavailable,
-			"no node is listening at seed 10.0.0.3:7946", "kubectl -n retail delete replicasets -l app.kubernetes.io/name=test")
+			"no node is listening at seed 10.0.0.3:7946", "helm -n retail rollback shop",
+			"kubectl -n retail delete replicasets -l app.kubernetes.io/name=test")
 
 		for i := 4; i <= 6; i++ {
 			l.Network().Cut(l.Host("host3"), l.Host(fmt.Sprint("host", i)))
@@ -203,7 +204,7 @@ func TestClusterFormsAgainOnlyWithoutOtherNodes(t *testing.T) {
 
 		time.Sleep(10 * time.Minute)
 
-		advice := "kubectl -n retail delete pod --force --field-selector status.podIP=10.0.0.3"
+		advice := "kubectl -n retail delete pod --force --field-selector status.podIP=10.0.0.3 -l app.kubernetes.io/name=test"
 		l.awaitPage(l.byID[5], "/readyz", http.StatusServiceUnavailable, advice)
 
 		if !l.byID[5].Log.Has("level=WARN", advice) {

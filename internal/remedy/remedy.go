@@ -61,8 +61,9 @@ func (t Terms) SilentSeed(seed string) string {
 		return "a cluster may already be running there; check the DNS of Kubernetes"
 	}
 
+	// The selector protects another workload's pod that has received the address since.
 	return "a cluster may still be running there; if that pod is listed for more than a minute and its machine is known to be off, run " +
-		t.kubectl("delete pod --force --field-selector status.podIP="+host)
+		t.kubectl("delete pod --force --field-selector status.podIP="+host+" "+t.selector)
 }
 
 // RefusingSeed is for a seed that exists, but where no node is listening.
@@ -72,7 +73,8 @@ func (t Terms) RefusingSeed() string {
 	}
 
 	return fmt.Sprintf("a pod that is starting or crashing there may have the cluster's state on its disk; see %s, and to give up "+
-		"that state, run %s", t.kubectl("get pods -o wide "+t.selector), t.kubectl("delete replicasets "+t.selector))
+		`that state, run %s, after "helm -n %s rollback %s" if it is the latest upgrade that cannot start`,
+		t.kubectl("get pods -o wide "+t.selector), t.kubectl("delete replicasets "+t.selector), t.namespace, t.release)
 }
 
 // ForeignSeed is for a seed with a different cookie.
