@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -172,7 +173,7 @@ func startAPIServer() error {
 
 func awaitAPIServer() error {
 	return poller.Until(context.Background(), "the API server is ready", func(ctx context.Context) error {
-		_, err := request(ctx, "GET", "/readyz", "")
+		_, err := request(ctx, http.MethodGet, "/readyz", "")
 
 		return err
 	})

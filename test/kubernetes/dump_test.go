@@ -69,8 +69,9 @@ func (i *installation) dump() {
 	record("pods.yaml", "kubectl", "get", "pods", "--output=yaml")
 	record("events.txt", "kubectl", "get", "events", "--sort-by=.lastTimestamp")
 
+	// An exec on a machine without power would wait for a minute.
 	for _, p := range where(i.pods(), func(p pod) bool { return p.Status.Phase == "Running" }) {
-		record("status.txt", "kubectl", "exec", "--request-timeout=10s", p.name(), "--", "/segue", "status")
+		record("status.txt", "timeout", "10", "kubectl", "exec", p.name(), "--", "/segue", "status")
 	}
 
 	linkPodLogs()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -205,7 +206,9 @@ func (m *machine) restorePower(t *testing.T) {
 func (m *machine) deleteNode(t *testing.T) {
 	t.Helper()
 
-	if _, err := request(context.Background(), "DELETE", "/api/v1/nodes/"+m.name, ""); err != nil && !errors.Is(err, errNotFound) {
+	ctx := context.WithoutCancel(t.Context()) // which has ended during the cleanup
+
+	if _, err := request(ctx, http.MethodDelete, "/api/v1/nodes/"+m.name, ""); err != nil && !errors.Is(err, errNotFound) {
 		t.Error(err)
 	}
 }
