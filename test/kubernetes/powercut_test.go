@@ -84,7 +84,7 @@ func loseMachines(t *testing.T, cuts ...powerCut) {
 	}
 
 	for _, v := range tr.failed() {
-		if !slices.ContainsFunc(outages, func(o outage) bool { return o.explains(v) }) {
+		if !slices.ContainsFunc(outages, func(o outage) bool { return o.explains(v) || o.outlasted(v) }) {
 			t.Errorf("a request failed that was not sent to a machine without power: %v", v)
 		}
 	}
@@ -177,6 +177,12 @@ func (o outage) explains(v visit) bool {
 		slices.ContainsFunc(o.pods, func(p pod) bool { return p.Status.PodIP == v.podIP })
 }
 
+// outlasted reports whether a running node gave up a request while it waited for the lost owner to be fenced. The shards
+// of an owner that dies while it replaces their mirrors wait that long; see docs/internals/mirrors.md.
+func (o outage) outlasted(v visit) bool {
+	return o.cut.stage > 0 && v.err != nil && v.status != 0 && v.took() >= callTimeout && v.ended.After(o.began) && v.sent.Before(o.removed)
+}
+
 func (o outage) report(tr *traffic) string {
 	during := func(v visit) bool { return v.ended.After(o.began) && v.sent.Before(o.removed) }
 	count := func(match func(visit) bool) int { return len(tr.visited(match)) }
@@ -189,7 +195,7 @@ func (o outage) report(tr *traffic) string {
 	}
 
 	return fmt.Sprintf("%+v: the pods stayed in the Service for %v and got %d of its %d requests, and %d afterwards; "+
-		"%d requests to running pods took over a second, up to %v, the last one %v after the cut",
+		"%d requests to running pods took over a second, up to %v, the last one %v after the cut, and %d timed out",
 		o.cut, o.removed.Sub(o.began).Round(time.Second), count(func(v visit) bool { return during(v) && o.explains(v) }), count(during),
-		count(func(v visit) bool { return !during(v) && o.explains(v) }), len(stalled), longest, last)
+		count(func(v visit) bool { return !during(v) && o.explains(v) }), len(stalled), longest, last, count(o.outlasted))
 }

@@ -28,9 +28,10 @@ const (
 	pageCount  = 16
 	visitPause = 250 * time.Millisecond
 
-	// A connection to a machine without power fails after connectTimeout. A node answers within its call timeout of 30 s.
+	// A connection to a machine without power fails after connectTimeout. A node answers within callTimeout.
 	connectTimeout = 10 * time.Second
-	visitTimeout   = 40 * time.Second
+	callTimeout    = 30 * time.Second
+	visitTimeout   = callTimeout + 10*time.Second
 )
 
 // A traffic is two clients of an installation's client Service. The workload repeats each write until its outcome is
