@@ -35,6 +35,8 @@ type joiner struct {
 	admitted chan struct{} // receives a value when a leader has accepted the request
 	retry    chan struct{} // ends the pause between two attempts
 
+	ledUntil time.Time // when the search for a leader began to fail; zero if it has not
+
 	probedTry int   // how often gossip had tried the seeds when probed was set
 	probed    error // the mismatch of cookie or cluster name that the last probe of the seeds found, if any
 	seedProbe seedProbe
@@ -230,12 +232,10 @@ func (j *joiner) join(ctx context.Context) error {
 
 	leader, err := j.c.findLeader(ask)
 	if err != nil {
-		if why := j.alone(ctx); why != nil {
-			err = fmt.Errorf("%w; %w", err, why)
-		}
-
-		return fmt.Errorf("%w%s", err, j.cfg.Terms.NoLeader())
+		return j.leaderless(ctx, err)
 	}
+
+	j.ledUntil = time.Time{}
 
 	if leader == j.id {
 		if err := j.elsewhere(); err != nil {
@@ -281,6 +281,24 @@ func (j *joiner) join(ctx context.Context) error {
 	}
 
 	return j.c.becomeMember(inc)
+}
+
+// leaderless adds what is known of the seeds to the error of a search for the leader, and advice once the search
+// has taken longer than an election.
+func (j *joiner) leaderless(ctx context.Context, err error) error {
+	if j.ledUntil.IsZero() {
+		j.ledUntil = time.Now()
+	}
+
+	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*leaderlessAfter {
+		err = fmt.Errorf("%w%w", err, adviceError(advice))
+	}
+
+	if why := j.alone(ctx); why != nil {
+		err = fmt.Errorf("%w; %w", err, why)
+	}
+
+	return err
 }
 
 // errElsewhere stops a node that leads its own cluster while its seeds belong to another. Otherwise clients would

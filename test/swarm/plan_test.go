@@ -46,6 +46,8 @@ type features struct {
 	Evolution  evolution
 	Failover   [3]time.Duration // each node has one of these settings; 0 is the default
 	Latency    time.Duration    // between machines; it keeps handoffs open long enough for faults to hit them
+
+	SuccessorWait time.Duration
 }
 
 // A release is a build of the service with its settings.

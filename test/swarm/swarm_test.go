@@ -48,7 +48,7 @@ func TestSwarm(t *testing.T) {
 		p = withRetainedCopy(p)
 		p = withMemoryPressure(p)
 		p = withClockSkew(p)
-		p = withFullStop(withFailover(p))
+		p = withSuccessors(withFullStop(withFailover(p)))
 		p = withVersions(p) // last, because no later release would keep its schemas
 
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
