@@ -233,6 +233,7 @@ func TestEnvironment(t *testing.T) {
 		{"keepers.replicas=3", true, "shop-keeper", "SEGUE_FORM_AGAIN", ""},
 		{"settings.join=other:7946", true, "shop", "SEGUE_FORM_AGAIN", ""},
 		{"env[0].name=SEGUE_JOIN,env[0].value=other", true, "shop", "SEGUE_FORM_AGAIN", ""},
+		{"args={--expect=5}", true, "shop", "SEGUE_FORM_AGAIN", ""},
 		{"args={--join=other}", true, "shop", "SEGUE_FORM_AGAIN", ""},
 		{"", true, "shop", "SEGUE_SUCCESSOR_WAIT", "2m"},
 		{"settings.successor-wait=10s", true, "shop", "SEGUE_SUCCESSOR_WAIT", "10s"},

@@ -137,6 +137,21 @@ func TestProductionDoesNotChangeDurability(t *testing.T) {
 	}
 }
 
+// An upgrade that omits the values of volumes or a database must not form an empty cluster beside their state.
+func TestForgottenStorageDoesNotFormAgain(t *testing.T) {
+	for _, storage := range []string{"persistence.enabled=true,releases={x}", "postgres.enabled=true", "keepers.replicas=3"} {
+		in := install(must(loader.Load(chartDir)), storage).apply(must(loader.Load(chartDir)), "").upgrade("")
+
+		if got := env(started(in.objects)["shop"], "SEGUE_FORM_AGAIN"); got != "" {
+			t.Errorf("after %s was omitted, SEGUE_FORM_AGAIN is %q", storage, got)
+		}
+
+		if got := env(started(in.upgrade("expect=3").upgrade("expect=auto").objects)["shop"], "SEGUE_FORM_AGAIN"); got != "3" {
+			t.Errorf("after %s was given up, SEGUE_FORM_AGAIN is %q, want 3", storage, got)
+		}
+	}
+}
+
 // "helm template" has no cluster, and renders an upgrade as an install.
 func TestTemplateNeedsExplicitProduction(t *testing.T) {
 	for set, want := range map[string]string{"": "", "postgres.enabled=true": "", "production=true": "true", "production=true,expect=0": "true"} {

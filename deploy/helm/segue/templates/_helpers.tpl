@@ -101,13 +101,24 @@ The formation ConfigMap remembers it, because pods that lost the setting would s
 {{- end -}}
 
 {{/*
+"true" if volumes or a database may have the cluster's state. The formation ConfigMap remembers it, because they also
+outlive an upgrade that omits their values by mistake. A number in expect gives them up.
+*/}}
+{{- define "segue.outlived" -}}
+{{- if or .Values.postgres.enabled .Values.persistence.enabled .Values.keepers.replicas -}}
+true
+{{- else if and (not .Release.IsInstall) (has (toString .Values.expect) (list "auto" "0")) -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/outlived" "" -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
 The number of pods that form an empty cluster when none of an earlier one is left, or empty if they never do. The
 headless Service proves that only if no volume or database outlives the pods, and if it is their seed.
 */}}
 {{- define "segue.formAgain" -}}
-{{- $outlived := or .Values.postgres.enabled .Values.persistence.enabled .Values.keepers.replicas -}}
-{{- $otherSeeds := regexMatch `(?i)"(segue_|--?)?join["=]` (toJson (list .Values.settings .Values.env .Values.args .Values.releases)) -}}
-{{- if not (or $outlived $otherSeeds (eq (toString .Values.expect) "0")) -}}
+{{- $overridden := regexMatch `(?i)"(segue_|--?)?(join|expect)["=]` (toJson (list .Values.settings .Values.env .Values.args .Values.releases)) -}}
+{{- if not (or (include "segue.outlived" .) $overridden (eq (toString .Values.expect) "0")) -}}
 {{- eq (toString .Values.expect) "auto" | ternary 3 .Values.expect -}}
 {{- end -}}
 {{- end -}}

@@ -23,6 +23,9 @@ metadata:
   {{- with include "segue.durability" . }}
   {{- $_ := set $remembered "segue/durability" . }}
   {{- end }}
+  {{- with include "segue.outlived" . }}
+  {{- $_ := set $remembered "segue/outlived" . }}
+  {{- end }}
   {{- with $remembered }}
   annotations: {{ toJson . }}
   {{- end }}
