@@ -184,12 +184,7 @@ func (j *joiner) form(ctx context.Context) error {
 	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed): // more nodes would not help
 		return blocked
 	case len(ids) < j.cfg.Expect:
-		err := fmt.Errorf("found %d of %d expected nodes", len(ids), j.cfg.Expect)
-		if why := j.alone(ctx); why != nil {
-			err = fmt.Errorf("%w; %w", err, why)
-		}
-
-		return err
+		return j.tooFew(ctx, len(ids))
 	case blocked != nil:
 		return blocked
 	case ids[0] != j.id:
@@ -197,6 +192,20 @@ func (j *joiner) form(ctx context.Context) error {
 	}
 
 	return j.found(ctx, ids)
+}
+
+// tooFew explains why the candidates that were found do not form a cluster.
+func (j *joiner) tooFew(ctx context.Context, found int) error {
+	err := fmt.Errorf("found %d of %d expected nodes", found, j.cfg.Expect)
+	if j.cfg.JoinListsAll {
+		err = fmt.Errorf("%w%s", err, j.cfg.Terms.TooFew(j.cfg.Expect))
+	}
+
+	if why := j.alone(ctx); why != nil {
+		err = fmt.Errorf("%w; %w", err, why)
+	}
+
+	return err
 }
 
 // found bootstraps a cluster whose voters are the first [Config].Expect candidates in ids.

@@ -244,6 +244,9 @@ func TestAdviceInTheTermsOfTheChart(t *testing.T) {
 
 		l.Kill(l.Nodes()...)
 
+		l.startPods(l.pods(7), 7)
+		l.awaitPage(l.byID[7], "/readyz", http.StatusServiceUnavailable, "kubectl -n retail scale deployments", "--replicas=3")
+
 		cfg := l.pods(5, 6)
 		cfg.FormAgain = 0
 		l.startPods(cfg, 5, 6)

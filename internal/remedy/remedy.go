@@ -41,6 +41,16 @@ func (t Terms) NobodyForms() string {
 		"once it is ready, set expect=auto", t.namespace, t.release, t.kubectl("delete pods "+t.selector))
 }
 
+// TooFew is for pods of Deployments that are fewer than the number that forms a cluster. It is empty or begins with a
+// semicolon.
+func (t Terms) TooFew(want int) string {
+	if !t.chart() {
+		return ""
+	}
+
+	return "; if there are fewer replicas, run " + t.kubectl(fmt.Sprintf("scale deployments %s --replicas=%d", t.selector, want))
+}
+
 // ExpectDiffers is for new nodes that disagree on the number that forms a cluster.
 func (t Terms) ExpectDiffers() string {
 	if !t.chart() {
@@ -96,5 +106,5 @@ func (t Terms) NoLeader() string {
 	}
 
 	return "; if most of the voting pods are gone for good, choose a pod that is left of the cluster and run " +
-		t.kubectl("exec POD -- /segue raft recover")
+		t.kubectl("exec POD -- /segue raft recover") + ", or the same through a port-forward to 7950"
 }
