@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
@@ -104,7 +105,9 @@ func TestReleasesThatFailOnShards(t *testing.T) {
 	const failedGate = `rejected: rollout 1 to release 1\.1\.0.*errors`
 
 	i := install(t)
-	tr, serving := i.write(), i.pods()
+	tr, serving := i.openCampaigns(func(err error) { t.Error(err) }), i.pods()
+	tr.pause = time.Second // the gates need some calls of each handler in every stage
+	tr.start()
 
 	i.upgrade(erring)
 	i.awaitFailure(exitRejected, failedGate)
