@@ -32,7 +32,7 @@ func TestOneContainerOutOfMemory(t *testing.T) {
 	tr.verify()
 
 	for _, v := range tr.failed() {
-		t.Log(v)
+		t.Log(v) // the Service has the pod until its readiness probe fails
 	}
 }
 
@@ -82,22 +82,13 @@ func TestAllContainersOutOfMemory(t *testing.T) {
 	fleettest.Must(t, tr.Check(t.Context()))
 }
 
-// exhaustMemory makes the containers of pods exceed their memory limits, and returns when their processes are gone.
+// exhaustMemory makes the containers of pods exceed their memory limits. They stop working at once.
 func (i *installation) exhaustMemory(pods []pod) {
 	i.t.Helper()
 
-	conns := make([]net.Conn, len(pods))
-
-	for n, p := range pods {
+	for _, p := range pods {
 		conn, err := new(net.Dialer).DialContext(i.t.Context(), "tcp", net.JoinHostPort(p.Status.PodIP, "17951"))
 		fleettest.Must(i.t, err)
-		fleettest.Must(i.t, conn.SetDeadline(time.Now().Add(patience)))
-
-		conns[n] = conn
-	}
-
-	for _, conn := range conns {
-		conn.Read(make([]byte, 1)) // the service sends nothing, so this returns at its end
 		conn.Close()
 	}
 

@@ -5,7 +5,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"net"
 	"os"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/segue-cluster/segue/examples/donation/ledger"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -182,11 +182,11 @@ func forwardToAdmin(outer net.Conn) {
 	_, _ = io.Copy(outer, inner)
 }
 
-// exhaustMemory fills 2 GiB, unless the kernel kills the process first.
-func exhaustMemory(conn net.Conn) {
-	defer conn.Close()
+// exhaustMemory fills 2 GiB, unless the kernel kills the process first. The raw system call keeps the image's only
+// processor, so the node stops working at once, however long the kernel takes.
+func exhaustMemory(net.Conn) {
+	_, _, errno := syscall.RawSyscall6(syscall.SYS_MMAP, 0, 2<<30, syscall.PROT_READ|syscall.PROT_WRITE,
+		syscall.MAP_PRIVATE|syscall.MAP_ANONYMOUS|syscall.MAP_POPULATE, ^uintptr(0), 0)
 
-	ballast := bytes.Repeat([]byte{1}, 2<<30)
-
-	log.Fatalf("the container has no memory limit below %d bytes", len(ballast))
+	log.Fatalf("the process was not killed for its memory: %v", errno)
 }
