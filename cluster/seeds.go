@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
 // maxNamedSeeds is the number of pending seeds that an error lists.
@@ -49,10 +50,12 @@ func (j *joiner) otherCluster(ctx context.Context) error {
 	return nil
 }
 
-// pendingSeeds returns the seeds that may belong to a running cluster, because they have not responded or have a
-// different cookie.
+// pendingSeeds returns the seeds that may belong to an existing cluster. With a shared store, a node that is down
+// has no state that a new cluster would lack.
 func (j *joiner) pendingSeeds() []gossip.PendingSeed {
-	return slices.DeleteFunc(j.gossip.PendingSeeds(), func(s gossip.PendingSeed) bool { return s.Foreign && j.cfg.IgnoreForeignSeeds })
+	return slices.DeleteFunc(j.gossip.PendingSeeds(), func(s gossip.PendingSeed) bool {
+		return (s.Foreign && j.cfg.IgnoreForeignSeeds) || (s.Refused && j.cfg.Storage == ownership.StorageShared)
+	})
 }
 
 // mayForm returns nil if this node has ruled out that its seeds lead to an existing cluster.

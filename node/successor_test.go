@@ -228,6 +228,30 @@ func TestClusterFormsAgainOnlyWithoutOtherNodes(t *testing.T) {
 	})
 }
 
+// The nodes of a shared store that are down hold no state.
+func TestSharedStoreFormsAgainBesideStoppedNodes(t *testing.T) {
+	t.Parallel()
+
+	onLAN(t, func(t *testing.T, l *lan) {
+		t.Helper()
+
+		database := memstore.New(memstore.Config{Shared: true})
+		cfg := l.pods(1, 2, 3)
+		cfg.Durability, cfg.Store = node.DurabilitySync, database.Open()
+		_, old := l.fill(t, cfg)
+		l.Kill(old...)
+
+		cfg.Join, cfg.Store = l.seeds(3, 4, 5, 6), database.Open()
+		l.startPods(cfg, 4, 5, 6)
+		l.await(4, admin.Healthy)
+		wantAdd(t, l.byID[4], counterOf(0), 1, 2)
+
+		if l.byID[4].Log.Has("started empty") {
+			t.Error("the node reports an empty start")
+		}
+	})
+}
+
 func TestAdviceInTheTermsOfTheChart(t *testing.T) {
 	t.Parallel()
 

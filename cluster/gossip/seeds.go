@@ -109,7 +109,8 @@ func (s *seedTracker) contacted(addr netip.AddrPort, err error) {
 	foreign := errors.Is(err, ErrCookieMismatch)
 	refused := err != nil && isRefusal(err)
 	s.attempts[addr] = attempt{
-		ended: time.Now(), responded: err == nil || foreign || refused, foreign: foreign, refused: refused, hungUp: errors.Is(err, ErrHungUp),
+		ended: time.Now(), responded: err == nil || foreign || refused,
+		foreign: foreign, refused: refused, hungUp: errors.Is(err, ErrHungUp),
 	}
 }
 
@@ -148,9 +149,11 @@ func (s *seedTracker) pending(seeds []string, members []Member) []PendingSeed {
 
 	for addr, since := range s.awaited(seeds, members) {
 		last, tried := s.attempts[addr]
-		seed := PendingSeed{Addr: addr.String(), Silent: tried && !last.responded, Foreign: last.foreign, Refused: last.refused && s.listsAll}
+		stale := last.ended.Before(since)
+		seed := PendingSeed{Addr: addr.String(), Silent: tried && !last.responded, Foreign: last.foreign}
+		seed.Refused = s.listsAll && last.refused && !stale
 
-		if !last.responded || seed.Foreign || seed.Refused || last.ended.Before(since) {
+		if !last.responded || stale || seed.Foreign || seed.Refused {
 			list = append(list, seed)
 		}
 	}

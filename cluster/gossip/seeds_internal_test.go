@@ -49,6 +49,9 @@ func TestPendingSeedsThatListAll(t *testing.T) {
 	members = []Member{{GossipAddr: addr, Status: StatusLeft, Since: time.Now().Add(time.Second)}}
 
 	check("answered, then stopped", PendingSeed{Addr: addr.String()})
+
+	members[0].Since = s.started
+
 	s.contacted(addr, explain(addr, syscall.ECONNREFUSED))
 	check("refused", PendingSeed{Addr: addr.String(), Refused: true})
 

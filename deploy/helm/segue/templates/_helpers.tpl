@@ -113,12 +113,14 @@ true
 {{- end -}}
 
 {{/*
-The number of pods that form an empty cluster when none of an earlier one is left, or empty if they never do. The
-headless Service proves that only if no volume or database outlives the pods, and if it is their seed.
+The number of pods that form a cluster when none of an earlier one is left, or empty if they never do. The headless
+Service must be their seed, and no state may outlive the pods, except in the database that they open.
 */}}
 {{- define "segue.formAgain" -}}
 {{- $overridden := regexMatch `(?i)"(segue_|--?)?(join|expect)["=]` (toJson (list .Values.settings .Values.env .Values.args .Values.releases)) -}}
-{{- if not (or (include "segue.outlived" .) $overridden (eq (toString .Values.expect) "0")) -}}
+{{- $volumes := or .Values.persistence.enabled .Values.keepers.replicas -}}
+{{- $elsewhere := or $volumes (and (include "segue.outlived" .) (not .Values.postgres.enabled)) -}}
+{{- if not (or $elsewhere $overridden (eq (toString .Values.expect) "0")) -}}
 {{- eq (toString .Values.expect) "auto" | ternary 3 .Values.expect -}}
 {{- end -}}
 {{- end -}}
