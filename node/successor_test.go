@@ -83,7 +83,7 @@ func TestLastHostsWaitForSuccessors(t *testing.T) {
 				l.awaitPage(last, "/readyz", http.StatusOK)
 
 				if !last.Log.Has("level=WARN", "serving until a successor joins") || last.Log.Has("behind schedule") {
-					t.Errorf("the log does not say why the node waits:\n%s", last.Log)
+					t.Errorf("the log does not say why the node waits:\n%s", last.Log.String())
 				}
 
 				for i := range podCounters {
@@ -208,7 +208,7 @@ func TestClusterFormsAgainOnlyWithoutOtherNodes(t *testing.T) {
 		l.awaitPage(l.byID[5], "/readyz", http.StatusServiceUnavailable, advice)
 
 		if !l.byID[5].Log.Has("level=WARN", advice) {
-			t.Errorf("the log lacks the advice:\n%s", l.byID[5].Log)
+			t.Errorf("the log lacks the advice:\n%s", l.byID[5].Log.String())
 		}
 
 		l.stop(4, 5, 6)
@@ -219,7 +219,7 @@ func TestClusterFormsAgainOnlyWithoutOtherNodes(t *testing.T) {
 
 		for i := 7; i <= 9; i++ {
 			if s := l.await(i, admin.Healthy); s.ID == former || !l.byID[i].Log.Has("level=WARN", "started empty") {
-				t.Errorf("node %d is in cluster %s, want a new one that it reports as empty:\n%s", i, s.ID, l.byID[i].Log)
+				t.Errorf("node %d is in cluster %s, want a new one that it reports as empty:\n%s", i, s.ID, l.byID[i].Log.String())
 			}
 		}
 

@@ -31,13 +31,13 @@ const app = "shop"
 var (
 	chart = filepath.Join(root, "deploy", "helm", "segue")
 
-	// testValues are Helm's flags for all that differs from the chart's defaults.
+	// Helm's flags for all that differs from the chart's defaults.
 	testValues = []string{"--set", "image.repository=" + repository + ",image.tag=" + first +
 		",cpu=10m,keepers.cpu=10m,settings.rollout-stage-time=5s,settings.rollout-bake=10s"}
 
 	nameCount atomic.Int64
 
-	// podClient reaches pods by their addresses.
+	// The client that reaches pods by their addresses.
 	podClient = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 )
 
@@ -153,10 +153,9 @@ func (i *installation) kubectl(args ...string) string {
 	return i.run(append([]string{"kubectl"}, args...)...)
 }
 
-func (i *installation) helm(args ...string) string {
+func (i *installation) helm(args ...string) {
 	i.t.Helper()
-
-	return i.run(append([]string{"helm"}, args...)...)
+	i.run(append([]string{"helm"}, args...)...)
 }
 
 // helmInstall installs the chart with testValues and further flags. It does not wait.
@@ -173,13 +172,12 @@ func (i *installation) upgrade(release string, flags ...string) {
 }
 
 // segue runs the CLI in a ready pod.
-func (i *installation) segue(args ...string) string {
+func (i *installation) segue(args ...string) {
 	i.t.Helper()
 
 	p, err := i.readyPod()
 	fleettest.Must(i.t, err)
-
-	return i.kubectl(append([]string{"exec", p.name(), "--", "/segue"}, args...)...)
+	i.kubectl(append([]string{"exec", p.name(), "--", "/segue"}, args...)...)
 }
 
 // pods returns the pods of the service, including terminating ones.

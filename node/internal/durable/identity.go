@@ -20,7 +20,7 @@ var (
 	errWrongStore = errors.New("wrong store")
 	errLostStore  = errors.New("stored data is missing") // fatal for the node
 
-	// errAdopted is no fault of the store. The next attempt finds out whether the other node has the same one.
+	// A lost race for adoption is no fault of the store. The next attempt finds out whether the other node has the same one.
 	errAdopted = errors.New("another node has just adopted a store")
 )
 

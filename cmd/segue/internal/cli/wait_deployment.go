@@ -16,7 +16,7 @@ const (
 	deploymentInterval    = 5 * time.Second
 	kubectlTimeout        = time.Minute // for all commands of one poll
 
-	// firstAttempts is the number of failed polls that prove a wrong name or missing rights, unless one has succeeded.
+	// The number of failed polls that prove a wrong name or missing rights, unless one has succeeded.
 	firstAttempts = 3
 )
 
