@@ -89,12 +89,17 @@ func load(dir string) (*apidiff.Module, error) {
 	module := &apidiff.Module{Path: all[0].Module.Path}
 
 	for _, p := range all {
-		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
+		if p.Name != "main" && !isSuite(p) && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
 			module.Packages = append(module.Packages, p.Types)
 		}
 	}
 
 	return module, nil
+}
+
+// isSuite reports whether a package is one of those under test/ that declare nothing outside their tests.
+func isSuite(p *packages.Package) bool {
+	return strings.HasPrefix(p.PkgPath, p.Module.Path+"/test/") && p.Types.Scope().Len() == 0
 }
 
 // restoreMovedTypes gives each type that moved behind an alias its released package and

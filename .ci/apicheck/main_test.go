@@ -43,6 +43,24 @@ func TestMovedTypesAreCompared(t *testing.T) {
 	}
 }
 
+func TestOnlyASuiteWithoutNamesMayBeRemoved(t *testing.T) {
+	const api = "type T int"
+
+	for _, tt := range []struct {
+		dir, source string
+		compatible  bool
+	}{{"test/suite", "", true}, {"test/helpers", api, false}, {"empty", "", false}} {
+		released := writeModule(t, api, "")
+		if err := os.CopyFS(released, fstest.MapFS{tt.dir + "/p.go": {Data: []byte("package p; " + tt.source)}}); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := run([]string{released, writeModule(t, api, "")}); (err == nil) != tt.compatible {
+			t.Errorf("removal of %s: got %v, want compatible: %t", tt.dir, err, tt.compatible)
+		}
+	}
+}
+
 func TestReleasedAliasesAreCompared(t *testing.T) {
 	const aliases = `import "m/internal/i"; type G[E any] = i.G[E]; type T = `
 
