@@ -44,7 +44,7 @@ func TestMovedTypesAreCompared(t *testing.T) {
 }
 
 func TestOnlyASuiteWithoutNamesMayBeRemoved(t *testing.T) {
-	const api = "type T int"
+	const api = "type T int; type G[E any] []E"
 
 	for _, tt := range []struct {
 		dir, source string
