@@ -147,10 +147,9 @@ func (i *installation) run(args ...string) string {
 	return out
 }
 
-func (i *installation) kubectl(args ...string) string {
+func (i *installation) kubectl(args ...string) {
 	i.t.Helper()
-
-	return i.run(append([]string{"kubectl"}, args...)...)
+	i.run(append([]string{"kubectl"}, args...)...)
 }
 
 func (i *installation) helm(args ...string) {
