@@ -201,11 +201,7 @@ func (j *joiner) tooFew(ctx context.Context, found int) error {
 		err = fmt.Errorf("%w%s", err, j.cfg.Terms.TooFew(j.cfg.Expect))
 	}
 
-	if why := j.alone(ctx); why != nil {
-		err = fmt.Errorf("%w; %w", err, why)
-	}
-
-	return err
+	return j.withSeedFailure(ctx, err)
 }
 
 // found bootstraps a cluster whose voters are the first [Config].Expect candidates in ids.
@@ -303,11 +299,7 @@ func (j *joiner) leaderless(ctx context.Context, err error) error {
 		err = fmt.Errorf("%w%w", err, adviceError(advice))
 	}
 
-	if why := j.alone(ctx); why != nil {
-		err = fmt.Errorf("%w; %w", err, why)
-	}
-
-	return err
+	return j.withSeedFailure(ctx, err)
 }
 
 // errElsewhere stops a node that leads its own cluster while its seeds belong to another. Otherwise clients would

@@ -89,6 +89,15 @@ func (j *joiner) alone(ctx context.Context) error {
 	return s.Err
 }
 
+// withSeedFailure adds to err why no peer was reached, if that is known.
+func (j *joiner) withSeedFailure(ctx context.Context, err error) error {
+	if why := j.alone(ctx); why != nil {
+		return fmt.Errorf("%w; %w", err, why)
+	}
+
+	return err
+}
+
 // probe reads the certificates at the likely data ports of the seeds, because a failed gossip exchange does not
 // show whether a seed has a different cookie or a different cluster name. It returns nil if it finds no mismatch.
 func (j *joiner) probe(ctx context.Context, seeds []string) error {
