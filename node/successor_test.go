@@ -14,6 +14,8 @@ import (
 	"github.com/segue-cluster/segue/store/memstore"
 )
 
+// The tests of this file run under onLAN, so their sleeps and durations are in simulated time.
+
 const (
 	successorWait = 2 * time.Minute
 	podCounters   = 30

@@ -30,6 +30,7 @@ func TestGuide(t *testing.T) {
 		delete(scripts, section)
 		i.logf("%s", section)
 
+		// The trap ends a port-forward that a failed script leaves behind. It may have ended already.
 		return i.run("bash", "-euo", "pipefail", "-c", `trap 'jobs -p | xargs -r kill 2>/dev/null || true' EXIT`+"\n"+script)
 	}
 
