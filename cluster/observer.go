@@ -129,8 +129,8 @@ func (c *Cluster) observe(ctx context.Context) {
 	}
 }
 
-// needed reports whether this node is outside the configuration, or may be: a standby
-// can miss the entry that removes it.
+// needed reports whether this node is outside the configuration, or may be: a server does not learn that its removal
+// was committed. Its log then ends there, so only gossip can show that the cluster has since grown to have observers.
 func (o *observer) needed() bool {
 	if !o.c.raft.Configured(o.c.id) {
 		return !o.c.machine.Stopped()
@@ -138,7 +138,7 @@ func (o *observer) needed() bool {
 
 	_, led := o.c.raft.Leader()
 
-	return !led && len(o.c.serverIDs()) > voters.Standbys
+	return !led && max(len(o.c.serverIDs()), len(o.c.gossip.Members())) > voters.Standbys
 }
 
 // pull makes one exchange with the source.
