@@ -87,7 +87,7 @@ func (j *joiner) seeksQuorum() bool {
 		return false
 	}
 
-	if !j.raft.HasState() {
+	if !j.c.remembered.Formed() { // Raft's state cannot tell: a new node receives the log before it has joined
 		return j.cfg.Expect > 0 && j.mayForm() == nil
 	}
 

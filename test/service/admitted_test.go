@@ -3,11 +3,13 @@
 package service_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -58,4 +60,39 @@ func TestNodeThatWasNeverAdmittedExitsWithAnError(t *testing.T) {
 			t.Errorf("Run = %v, want an error", err)
 		}
 	})
+}
+
+// A joining node has Raft state before it is a member. If it passed the probe like a restarted node that seeks its
+// quorum, an orchestrator would stop the nodes that hold the state.
+func TestSingleProbeFailsWhileJoiningWithoutALeader(t *testing.T) {
+	for delay := 120 * time.Millisecond; delay < 200*time.Millisecond; delay += 5 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			c := testcluster.New(t, testcluster.Config{Latency: 5 * time.Millisecond})
+			cfg := release("1.0.0")
+			cfg.Voters = 3
+
+			leader := c.Start(cfg)
+			c.Start(cfg)
+			c.Start(cfg)
+			c.Advance(5 * time.Second)
+
+			cfg.Expect, cfg.Join = 3, []string{c.Addr("node1"), c.Addr("node2"), c.Addr("node3")}
+			joining := c.Launch(cfg)
+
+			c.Advance(delay)
+			c.Kill(leader, c.Node(1))
+
+			for range 100 {
+				if status, _ := joining.Probe(t.Context(), "/healthz"); status == http.StatusOK {
+					if status, why := joining.Probe(t.Context(), "/startupz"); status != http.StatusOK {
+						t.Errorf("with an outage after %v, a node is healthy before it has joined: %s", delay, why)
+					}
+
+					return
+				}
+
+				c.Advance(200 * time.Millisecond)
+			}
+		})
+	}
 }
