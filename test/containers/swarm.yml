@@ -8,6 +8,3 @@ services:
       SEGUE_ROLLOUT_BAKE: 3s
       SEGUE_ROLLOUT_GATES: answers,errors,${GATE}
       SEGUE_ROLLOUT_RESOURCES: "false"
-    healthcheck:
-      start_period: ${START_PERIOD}
-      retries: 5

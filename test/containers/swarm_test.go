@@ -33,14 +33,14 @@ func testSwarm(e *engine) {
 	s := &swarm{engine: e}
 	s.start()
 
-	s.deploy("1.0.0", "15m")
+	s.deploy("1.0.0")
 	first := s.settled("1.0.0", "")
 
 	traffic, check := e.write(s.gateways(first))
 	s.traffic = traffic
 
 	s.rejects.Store(true)
-	s.deploy("1.0.1", "30s")
+	s.deploy("1.0.1", "test/containers/swarm-rejected.yml")
 
 	if kept := s.settled("1.0.0", "rollback_completed"); !slices.Equal(kept, first) {
 		e.t.Errorf("the tasks after a rejected release are %v, want the former %v", kept, first)
@@ -51,7 +51,7 @@ func testSwarm(e *engine) {
 	}
 
 	s.rejects.Store(false)
-	s.deploy("1.0.1", "15m")
+	s.deploy("1.0.1")
 	s.settled("1.0.1", "completed")
 
 	e.run("docker", "service", "rollback", "--detach", service)
@@ -104,11 +104,14 @@ func (s *swarm) logIfFailed() {
 	}
 }
 
-func (s *swarm) deploy(release, startPeriod string) {
+// deploy applies the stack files for a release, followed by any overriding files.
+func (s *swarm) deploy(release string, overrides ...string) {
 	s.t.Helper()
-	s.run("env", "RELEASE="+release, "START_PERIOD="+startPeriod, "GATE="+s.gate,
-		"docker", "stack", "deploy", "--resolve-image", "never",
-		"-c", "deploy/swarm/stack.yml", "-c", "deploy/swarm/production.yml", "-c", "test/containers/swarm.yml", "donation")
+
+	files := append([]string{"deploy/swarm/stack.yml", "deploy/swarm/production.yml", "test/containers/swarm.yml"}, overrides...)
+
+	s.run("env", "RELEASE="+release, "GATE="+s.gate,
+		"docker", "stack", "deploy", "--resolve-image", "never", "--compose-file", strings.Join(files, ","), "donation")
 }
 
 // tasks returns the sorted IDs of the running containers that match the filters.
