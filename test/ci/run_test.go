@@ -63,6 +63,22 @@ func TestScriptEndsAtAFailedEarlyCheck(t *testing.T) {
 	}
 }
 
+func TestScriptEndsWithTheFailedAssertions(t *testing.T) {
+	t.Parallel()
+
+	const failure = "    a_test.go:7: the assertion\n"
+
+	m := newMachine(t, map[string]string{"output": "=== RUN   TestA\n" + failure + "--- FAIL: TestA (1.00s)\n=== CONT  TestB\n" +
+		strings.Repeat("    b_test.go:9: progress\n", 100) + "--- PASS: TestB (2.00s)\n"})
+	m.stub("go", "")
+	m.stub("make", "cat output; exit 1")
+
+	output, _ := m.run("bash", ".ci/run", "tests")
+	if want := "=== tests:\n" + failure + "--- FAIL: TestA (1.00s)\nFAILED: tests"; !strings.Contains(output, want) {
+		t.Errorf("the output lacks %q:\n%s", want, output)
+	}
+}
+
 func TestScriptRefusesAnUnknownSectionAtOnce(t *testing.T) {
 	t.Parallel()
 
