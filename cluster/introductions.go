@@ -48,6 +48,14 @@ func (i *introductions) came(peer *transport.Intro) {
 	}
 }
 
+// start returns the start token of a node's latest handshake, or 0.
+func (i *introductions) start(node segue.NodeID) uint64 {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+
+	return i.starts[node]
+}
+
 // nonObservers returns the nodes that are known to be unable to pull the log as observers, and so must be in
 // Raft's configuration.
 func (i *introductions) nonObservers() []segue.NodeID {

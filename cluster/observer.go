@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/consensus"
+	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/voters"
 	"github.com/segue-cluster/segue/internal/clock"
@@ -136,9 +137,13 @@ func (o *observer) needed() bool {
 		return !o.c.machine.Stopped()
 	}
 
-	_, led := o.c.raft.Leader()
+	if _, led := o.c.raft.Leader(); led {
+		return false
+	}
 
-	return !led && max(len(o.c.serverIDs()), len(o.c.gossip.Members())) > voters.Standbys
+	live := slices.DeleteFunc(o.c.gossip.Members(), func(m gossip.Member) bool { return !m.Status.Live() })
+
+	return max(len(o.c.serverIDs()), len(live)) > voters.Standbys
 }
 
 // pull makes one exchange with the source.
@@ -228,6 +233,9 @@ func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.Re
 	var b pulledBody
 
 	err := o.c.ask(ctx, node, opPull, &pullBody{Request: req}, &b)
+	if o.c.branch.excludes(o.c.intros.start(node)) { // only the request's handshake may have shown that
+		return pulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
+	}
 
 	return b, err
 }

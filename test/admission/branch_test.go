@@ -9,12 +9,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/voters"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -354,5 +356,59 @@ func (c *trio) wantNoSilentLoss(held []segue.ShardID) {
 			c.t.Errorf("%s = %d, %v; want %d (loss recorded: %t; the intact node held shard %d: %t)",
 				addr, got, err, want, recorded, shard, slices.Contains(held, shard))
 		}
+	}
+}
+
+// A node of a large cluster pulls the log while it hears no leader. It must take none from a restored majority that
+// has removed it.
+func TestObserverPullsNoOtherBranch(t *testing.T) {
+	for partition := 70 * time.Second; partition < 71*time.Second; partition += 250 * time.Millisecond {
+		t.Run(partition.String(), func(t *testing.T) {
+			simulateTrio(t, func(c *trio) { c.meetLongerBranch(partition) })
+		})
+	}
+}
+
+func (c *trio) meetLongerBranch(partition time.Duration) {
+	keeper := node.Config{Shards: trioShards, Voters: 3, Join: []string{c.Addr("b")}}
+
+	c.Kill(c.nodes[:]...)
+	old := c.snapshot()
+	c.boot(0, 1, 2)
+	c.settle()
+
+	intact, others := c.nodes[0], slices.Clone(c.nodes[1:])
+	for range voters.Standbys {
+		others = append(others, c.Launch(keeper))
+	}
+
+	c.Advance(700 * time.Millisecond) // the keepers join, but get no vote yet
+	c.Kill(others...)
+	c.Partition(intact)
+
+	c.dirs[1], c.dirs[2] = old[1], old[2]
+	c.boot(1, 2)
+	c.WaitReady(c.nodes[1:]...)
+	c.Start(keeper)
+
+	for range 12 { // makes the restored branch the longer
+		c.MustStop(c.Start(keeper))
+	}
+
+	c.Advance(partition)
+
+	before, err := intact.Admin().Raft(c.t.Context())
+	c.check(err)
+	c.Heal()
+	c.Await("the intact voter gives way", func() bool {
+		if now, err := intact.Admin().Raft(c.t.Context()); err == nil && len(now.Servers) != len(before.Servers) {
+			c.t.Fatalf("the intact voter has applied the other branch's configuration: %+v", now.Servers)
+		}
+
+		return intact.Returned()
+	})
+
+	if err := intact.Wait(); !strings.Contains(fmt.Sprint(err), "went back in time") {
+		c.t.Errorf("the intact voter exited with %v, want the recorded loss", err)
 	}
 }
