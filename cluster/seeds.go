@@ -50,6 +50,20 @@ func (j *joiner) otherCluster(ctx context.Context) error {
 	return nil
 }
 
+// otherClusterExcluded reports whether [joiner.otherCluster] has nothing to probe, or has probed in vain.
+func (j *joiner) otherClusterExcluded() bool {
+	if len(j.gossip.HungUpSeeds()) == 0 || j.cfg.IgnoreForeignSeeds {
+		return true
+	}
+
+	p := &j.seedProbe
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.try == j.gossip.JoinState().Tries+1 && p.err == nil
+}
+
 // pendingSeeds returns the seeds that may belong to an existing cluster. With a shared store, a node that is down
 // has no state that a new cluster would lack.
 func (j *joiner) pendingSeeds() []gossip.PendingSeed {
@@ -88,7 +102,7 @@ func (j *joiner) seeksQuorum() bool {
 	}
 
 	if !j.c.remembered.Formed() { // Raft's state cannot tell: a new node receives the log before it has joined
-		return j.cfg.Expect > 0 && j.mayForm() == nil
+		return j.cfg.Expect > 0 && j.mayForm() == nil && j.otherClusterExcluded()
 	}
 
 	return len(j.pendingSeeds()) == 0 &&

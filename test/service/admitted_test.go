@@ -96,3 +96,56 @@ func TestSingleProbeFailsWhileJoiningWithoutALeader(t *testing.T) {
 		})
 	}
 }
+
+// A proxy without a backend closes connections, as a node of another cluster does.
+func TestSingleProbePassesBehindAnIdleProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.New(t, testcluster.Config{})
+
+		proxy, err := c.Host("proxy").Listen(c.Addr("proxy"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer proxy.Close()
+
+		go func() {
+			for conn, err := proxy.Accept(); err == nil; conn, err = proxy.Accept() {
+				conn.Close()
+			}
+		}()
+
+		n := c.Launch(node.Config{Expect: 3, Join: []string{c.Addr("proxy")}})
+		c.Await("the node is healthy", func() bool {
+			status, _ := n.Probe(t.Context(), "/healthz")
+
+			return status == http.StatusOK
+		})
+	})
+}
+
+// If these nodes passed the probe, an orchestrator would stop the old ones, and the service would start empty.
+func TestSingleProbeFailsBesideAClusterOfAnotherName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+		cfg := release("1.0.0")
+		c.Start(cfg)
+
+		cfg.Cluster, cfg.Expect, cfg.Join = "renamed", 3, []string{c.Addr("node1")}
+		renamed := c.Launch(cfg)
+
+		cfg.IgnoreForeignSeeds = true
+		separate := c.Launch(cfg)
+
+		for range 100 {
+			c.Advance(50 * time.Millisecond)
+
+			if probe(t, renamed, "/healthz") == "" {
+				t.Fatal("a node with another cluster name is healthy")
+			}
+		}
+
+		if reason := probe(t, separate, "/healthz"); reason != "" {
+			t.Errorf("a node that is to form a separate cluster is unhealthy: %s", reason)
+		}
+	})
+}
