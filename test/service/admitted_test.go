@@ -130,7 +130,8 @@ func TestSingleProbeFailsBesideAClusterOfAnotherName(t *testing.T) {
 		cfg := release("1.0.0")
 		c.Start(cfg)
 
-		cfg.Cluster, cfg.Expect, cfg.Join = "renamed", 3, []string{c.Addr("node1")}
+		cfg.Cluster = "renamed"
+		cfg.Expect, cfg.Join = 3, []string{c.Addr("node1")}
 		renamed := c.Launch(cfg)
 
 		cfg.IgnoreForeignSeeds = true
