@@ -233,7 +233,7 @@ func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.Re
 	var b pulledBody
 
 	err := o.c.ask(ctx, node, opPull, &pullBody{Request: req}, &b)
-	if o.c.branch.excludes(o.c.intros.start(node)) { // only the request's handshake may have shown that
+	if o.c.branch.excludes(o.c.intros.start(node)) { // checked after the request, whose handshake reveals a divergence
 		return pulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
 	}
 

@@ -28,8 +28,8 @@ type seedProbe struct {
 // otherCluster returns an error if a seed is a node of a cluster with a different name. Such a node closes a
 // gossip connection, but so does a proxy without a backend. Only the certificate at the data port tells them apart.
 func (j *joiner) otherCluster(ctx context.Context) error {
-	seeds := j.gossip.HungUpSeeds()
-	if len(seeds) == 0 || j.cfg.IgnoreForeignSeeds {
+	seeds := j.seedsToProbe()
+	if len(seeds) == 0 {
 		return nil
 	}
 
@@ -50,9 +50,19 @@ func (j *joiner) otherCluster(ctx context.Context) error {
 	return nil
 }
 
-// otherClusterExcluded reports whether [joiner.otherCluster] has nothing to probe, or has probed in vain.
+// seedsToProbe returns the seeds that may belong to a cluster with a different name, unless such seeds are ignored.
+func (j *joiner) seedsToProbe() []string {
+	if j.cfg.IgnoreForeignSeeds {
+		return nil
+	}
+
+	return j.gossip.HungUpSeeds()
+}
+
+// otherClusterExcluded reports whether [joiner.otherCluster] has no seed to probe, or its latest probe found no
+// other cluster.
 func (j *joiner) otherClusterExcluded() bool {
-	if len(j.gossip.HungUpSeeds()) == 0 || j.cfg.IgnoreForeignSeeds {
+	if len(j.seedsToProbe()) == 0 {
 		return true
 	}
 
