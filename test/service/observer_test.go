@@ -36,7 +36,7 @@ func (p removalPause) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (p removalPause) Handle(ctx context.Context, r slog.Record) error {
 	if p.removes && !p.began.Swap(true) {
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // simulated time, in which the joining nodes become standbys
 	}
 
 	return p.Handler.Handle(ctx, r)
