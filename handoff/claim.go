@@ -37,7 +37,7 @@ func (d *Driver) claim(s *slot, e *Effect) {
 
 func (d *Driver) claims(shard segue.ShardID, id segue.SessionID) bool {
 	is := false
-	d.Inspect(shard, func(r *Replica) { is = protocol.IsTarget(r.Role()) && r.Session().ID == id })
+	d.Inspect(shard, func(r *Replica) { is = protocol.Claims(r, id) })
 
 	return is
 }

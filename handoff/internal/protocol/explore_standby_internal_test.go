@@ -174,7 +174,7 @@ func (w *trio) carry(x int, e *Effect) {
 		w.withdraws = true
 	case k == EffectAbort:
 		propose(ownership.Abort{Session: e.Session, Shards: shards})
-	case k == EffectCommit && x == nodeC:
+	case k == EffectCommit && x == nodeC && !e.Barred && r.unlogged():
 		propose(ownership.Reassign{Shard: epoch, To: s.To.Node, ToInc: s.To.Inc})
 	case k == EffectCommit && r.unlogged():
 		propose(ownership.OutOfSync{Session: 1, Shards: shards}, ownership.Open{

@@ -109,7 +109,9 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 	case r.view.MirrorSession == r.session.ID:
 		r.target.upToDate = true
 		r.completeAsCopy()
-	case r.view.Session.ID != r.session.ID: // otherwise the pairing is still open
+	case r.view.Session.ID == r.session.ID: // the pairing is still open
+		r.claim(out)
+	default:
 		r.forget(out) // the log has removed this mirror, or aborted its pairing
 	}
 }

@@ -232,8 +232,9 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	case v.Epoch != r.replacement.epoch:
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
-		r.replacement = replacement{}
+		r.replacement, r.target.upToDate = replacement{}, true
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
+		r.claim(out)
 	case v.Session.ID != 0, v.MirrorSession == 0 && v.AssignedMirror != r.cfg.Self && r.holds(ruleStandDown):
 		StandDown(r, out) // Raft may now refuse Open; the owner would then go on alone, and this copy become stale
 	case v.MirrorSession == 0 && v.OwnerFenced && r.replacement.phase == phaseSealed:

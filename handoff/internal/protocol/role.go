@@ -97,6 +97,3 @@ func (r Role) source() bool {
 
 // target reports whether r belongs to a target with an open session.
 func (r Role) target() bool { return r == Ready || r == Executing }
-
-// IsTarget reports whether r belongs to a target with an open session.
-func IsTarget(r Role) bool { return r.target() }

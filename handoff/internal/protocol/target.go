@@ -324,9 +324,21 @@ func (r *Replica) appliedAsTarget(at Moment, out *Effects) {
 	}
 }
 
+// mayCommit reports whether this node is the target of an open session, and has received every process.
+func (r *Replica) mayCommit() bool {
+	if r.role == Mirroring { // only a standby is up to date before its pairing commits
+		return r.target.upToDate && r.view.Session.ID == r.session.ID
+	}
+
+	return r.role.target() && (r.target.whole || !r.holds(ruleWhole))
+}
+
+// Claims reports whether the Commit that this node has proposed as the target of a session is still undecided.
+func Claims(r *Replica, id segue.SessionID) bool { return r.session.ID == id && r.mayCommit() }
+
 // claim proposes Commit for a source that has sent every process and then failed.
 func (r *Replica) claim(out *Effects) {
-	if r.target.claimed || !r.role.target() || (r.linked && !r.view.PartnerAway) || (!r.target.whole && r.holds(ruleWhole)) {
+	if r.target.claimed || !r.mayCommit() || (r.linked && !r.view.PartnerAway) {
 		return
 	}
 
