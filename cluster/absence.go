@@ -252,6 +252,10 @@ func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
 		return err
 	}
 
+	if err := c.awaitLearners(req); err != nil {
+		return err
+	}
+
 	return c.freeName(ctx, req)
 }
 

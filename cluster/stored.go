@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
@@ -67,6 +69,27 @@ func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait er
 	})
 
 	return cmp.Or(err, wait)
+}
+
+// awaitLearners delays the Join of a restarted owner, which would abort its pairings, until each of their targets has
+// had the time to commit; see [succession.Learners]. It waits for at most one lease, and runs on the leader.
+func (c *Cluster) awaitLearners(req *ownership.Join) (wait error) {
+	former := c.record(req.Node)
+
+	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
+	if former.Fenced || former.Storage() != ownership.StorageLocal || time.Duration(c.cfg.Clock()-asked) > c.cfg.Lease {
+		return nil
+	}
+
+	c.machine.View(func(t *ownership.Table) {
+		for _, target := range succession.Learners(t, req.Node) {
+			if !c.leases.RenewedSince(&target, asked+int64(lease.RenewEvery)) && !c.rejoins(&target) {
+				wait = fmt.Errorf("checking whether %s has a newer copy of this node's shards: %w", target.Name, segue.ErrRetry)
+			}
+		}
+	})
+
+	return wait
 }
 
 // MirroredBy returns the former incarnation of this node that was still a shard's mirror when the given owner

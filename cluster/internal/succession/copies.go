@@ -79,14 +79,17 @@ func (d *decider) mirrorIsBetter(o *orphan) bool {
 }
 
 // mayBeOutdone reports whether the owner's offer waits for that of a former mirror with the given prospect. A copy that
-// lacks writes waits as long as the mirror may return. Any other waits only for a mirror that has just restarted.
+// lacks writes waits as long as the mirror may return. Any other waits only for a mirror that has just restarted or, if
+// it is doubtful, for a standby that may adopt the shard.
 func (d *decider) mayBeOutdone(o *orphan, mirrored prospect) bool {
 	own, _ := d.standings(o)
 	if own.Lacking && !o.known.PartialMirror {
 		return mirrored == announced || mirrored == awaited
 	}
 
-	return mirrored == announced && !own.Final && o.known.Orphaned < d.ev.ReleaseWait
+	adoptable := own.Doubtful && o.known.FormerMirror.IsZero() && d.mayBeAdopted(o)
+
+	return (mirrored == announced || adoptable) && !own.Final && o.known.Orphaned < d.ev.ReleaseWait
 }
 
 // noteUncompared records the position from which the owner or the former mirror resumes, since the other may return

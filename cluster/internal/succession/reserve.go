@@ -113,6 +113,18 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 	return cmds
 }
 
+// Learners returns the serving targets of a member's open pairings. One that replaces a mirror has every acknowledged
+// write, and commits its pairing when it has lost the source. It must get the time to do so before the [Aborts].
+func Learners(t *ownership.Table, source segue.NodeID) (targets []ownership.Member) {
+	for _, s := range t.All() {
+		if x := &s.Session; x.Pair && x.From == source && t.Serves(x.To, x.ToInc) && !slices.Contains(targets, t.Members[x.To]) {
+			targets = append(targets, t.Members[x.To])
+		}
+	}
+
+	return targets
+}
+
 // EndHandoffs is [ownership.Table.AbortHandoffs] for a member that gets no lease any more. The Resume among those
 // commands voids its former mirrors, so it is then suspended again, with the note that makes them valid.
 func EndHandoffs(t *ownership.Table, node segue.NodeID) []ownership.Command {

@@ -1,0 +1,132 @@
+//go:build scenarios
+
+package service_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+// A switchCrash kills the owner of a shard with an async store while the shard's mirror is replaced.
+type switchCrash struct {
+	leads    bool          // the owner is also the leader
+	restarts bool          // the owner restarts at once; otherwise its machine goes silent for good
+	lags     bool          // the standby is unreachable while the owner restarts
+	delay    time.Duration // since the owner sealed the standby's copy
+}
+
+// The owner dies between any two of the log entries that switch its mirror. Its store may lack the last write, so the
+// shard must continue on the old mirror or the standby.
+func TestOwnerWithStoreDiesDuringAMirrorSwitch(t *testing.T) {
+	const latency = time.Millisecond
+
+	for _, crash := range []switchCrash{{}, {leads: true}, {restarts: true}, {leads: true, restarts: true}, {leads: true, restarts: true, lags: true}} {
+		for ; crash.delay < 20*latency; crash.delay += 2 * latency {
+			t.Run(fmt.Sprintf("leads=%t,restarts=%t,lags=%t,after=%v", crash.leads, crash.restarts, crash.lags, crash.delay), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { crash.run(t, testcluster.New(t, testcluster.Config{Latency: latency})) })
+			})
+		}
+	}
+}
+
+func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+
+	sealed := make(chan struct{}, 16)
+	configs := map[string]node.Config{}
+
+	for _, name := range []string{"a", "b", "c"} {
+		cfg := release("1.0.0", node.Mirrors(1), node.Durable(node.DurabilityAsync))
+		cfg.Name, cfg.DataDir, cfg.Voters, cfg.Shards = name, t.TempDir(), 3, 1
+		cfg.Trace.Role = func(_ segue.ShardID, _, to handoff.Role) {
+			if to == handoff.Committing {
+				sealed <- struct{}{}
+			}
+		}
+
+		configs[c.Start(cfg).Name().String()] = cfg
+	}
+
+	c.Advance(5 * time.Second)
+	expectCount(t, c.Node(0), "add", 1)
+
+	if !s.leads { // the first node leads, and owns the shard
+		if _, err := c.Node(0).Admin().Drain(t.Context(), c.Node(0).Name().String()); err != nil {
+			t.Fatal(err)
+		}
+
+		c.Advance(5 * time.Second)
+
+		if _, err := c.Node(0).Admin().Undrain(t.Context(), c.Node(0).Name().String()); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	c.Advance(5 * time.Second)
+
+	owners, err := c.Node(0).Admin().Owners(t.Context(), admin.OwnerFilter{})
+	if err != nil || owners[0].Mirror == "" || (owners[0].Owner == c.Node(0).Name().String()) != s.leads {
+		t.Fatalf("owners = %+v, %v; want a mirrored shard whose owner leads: %t", owners, err, s.leads)
+	}
+
+	named := func(id string) *testcluster.Node {
+		return c.Nodes()[slices.IndexFunc(c.Nodes(), func(n *testcluster.Node) bool { return n.Name().String() == id })]
+	}
+	owner, mirror := named(owners[0].Owner), named(owners[0].Mirror)
+	standby := c.Nodes()[slices.IndexFunc(c.Nodes(), func(n *testcluster.Node) bool { return n != owner && n != mirror })]
+
+	for len(sealed) > 0 {
+		<-sealed
+	}
+
+	go mirror.Admin().Drain(t.Context(), owners[0].Mirror)
+
+	<-sealed
+	time.Sleep(s.delay)
+
+	if !s.restarts {
+		c.Partition(owner)
+	}
+
+	c.Kill(owner)
+
+	if s.restarts {
+		c.Launch(configs[owner.Name().String()])
+	}
+
+	if s.lags {
+		time.Sleep(5 * time.Millisecond) // the standby learns that its stream is lost
+		c.Partition(standby)
+		c.Advance(3500 * time.Millisecond)
+		c.Heal()
+	}
+
+	expectCount(t, mirror, "get", 1)
+	c.Advance(time.Second)
+
+	if losses, err := mirror.Admin().Losses(t.Context()); err != nil || len(losses) > 0 {
+		t.Errorf("losses = %+v, %v; want none", losses, err)
+	}
+}
+
+func expectCount(t *testing.T, n *testcluster.Node, message string, want int64) {
+	t.Helper()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 2*cluster.DefaultFenceAfter)
+	defer cancel()
+
+	if got, err := node.Ask[counter](ctx, n.Node, "c/k", message, none{}); err != nil || got.N != want {
+		t.Fatalf("%s = %d, %v; want %d", message, got.N, err, want)
+	}
+}
