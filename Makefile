@@ -21,7 +21,7 @@ LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The tests behind the tag "programs".
 PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|ComposeKeepsAChosenDurability|Script\w+)$$
 # The packages with tests behind the tag "scenarios".
-SCENARIOS := ./test/... ./node ./node/internal/backup ./node/internal/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
+SCENARIOS := ./test/... ./node ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
 # The tests of "make explore", "make powerloss" and "make endurance".
 SEARCHES  ?= TestExploreLarge
 STORES    ?= Embedded|PostgreSQL
@@ -310,7 +310,7 @@ reach: overlay ## take each way into service under each condition, in one cycle 
 
 .PHONY: gate-rates
 gate-rates: ## measure false alarms and detection of the errors, latency and resources gates in ROLLOUTS simulated rollouts, with the published seeds
-	$(SIMULATE) -tags simulation -v -run TestRates ./node/internal/gates -args -rollouts $(or $(ROLLOUTS),200)
+	$(SIMULATE) -tags simulation -v -run TestRates ./node/internal/release/gates -args -rollouts $(or $(ROLLOUTS),200)
 
 scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and a rollout
 	$(GO) test -tags simulation -run 'TestScale$$' -count=1 -v -timeout 1h ./test/sim -args -nodes $(NODES) -shards $(SHARDS)

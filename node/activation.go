@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // A Reason says why a process is deactivated.

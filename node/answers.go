@@ -3,8 +3,8 @@ package node
 import (
 	"fmt"
 
-	"github.com/segue-cluster/segue/node/internal/answers"
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
 // Pure declares that the kind's handlers and [Init] have no effect outside their process, other than

@@ -9,9 +9,9 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/node/internal/kind"
-	"github.com/segue-cluster/segue/node/internal/router"
-	"github.com/segue-cluster/segue/node/internal/watch"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/calls/watch"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // Call sends a message to a process on any node and returns its reply. It is the untyped form of [Handle.Call] and

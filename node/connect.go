@@ -4,12 +4,12 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/rollout"
-	"github.com/segue-cluster/segue/node/internal/follow"
-	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/memlimit"
-	"github.com/segue-cluster/segue/node/internal/metrics"
-	"github.com/segue-cluster/segue/node/internal/peer"
-	"github.com/segue-cluster/segue/node/internal/presence"
+	"github.com/segue-cluster/segue/node/internal/calls/follow"
+	"github.com/segue-cluster/segue/node/internal/calls/presence"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/operate/metrics"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // connect closes the cycles between the components. [Node.Serve] later adds what depends on the service's server.

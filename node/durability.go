@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/durable"
+	"github.com/segue-cluster/segue/node/internal/storage/durable"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/diskstore"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/eventlog"
+	"github.com/segue-cluster/segue/node/internal/core/eventlog"
 )
 
 // An EventLog holds the retained events of a [Stream]. It is a direct field of the state, and so is moved,

@@ -15,10 +15,10 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/eventlog"
-	"github.com/segue-cluster/segue/node/internal/follow"
-	"github.com/segue-cluster/segue/node/internal/gateway"
-	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/node/internal/calls/follow"
+	"github.com/segue-cluster/segue/node/internal/calls/gateway"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/core/eventlog"
 	"github.com/segue-cluster/segue/stream"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // A Handle is a typed reference to a message that may change the state. S is the kind's state

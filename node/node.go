@@ -22,10 +22,10 @@ import (
 	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/image"
-	"github.com/segue-cluster/segue/node/internal/kind"
-	"github.com/segue-cluster/segue/node/internal/memlimit"
-	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/takeover"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/durable"
+	"github.com/segue-cluster/segue/node/internal/storage/durable"
 )
 
 // passivation takes idle durable processes out of memory and reads them back.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/hijack"
-	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/kind"
-	"github.com/segue-cluster/segue/node/internal/presence"
+	"github.com/segue-cluster/segue/node/internal/calls/presence"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/release/hijack"
 )
 
 // Members is the set of clients that are attached to a process. It is a direct field of the state,

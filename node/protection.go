@@ -5,7 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/releasename"
-	"github.com/segue-cluster/segue/node/internal/forecast"
+	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )
 
 // serveProtection reports how this node protects its state, for a forecast of losses.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // A TurnRecorder provides a [Turn] without a node, and reports its effects instead of applying

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // rehearsalCluster is the cluster name of nodes with --rehearsal-only, which keeps them from joining a real

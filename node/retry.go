@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // A RetryPolicy says how often a timer or a sent message runs if its handler returns an error.

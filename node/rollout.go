@@ -14,9 +14,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/scrub"
-	"github.com/segue-cluster/segue/node/internal/autorollout"
-	"github.com/segue-cluster/segue/node/internal/hooks"
-	"github.com/segue-cluster/segue/node/internal/preflight"
+	"github.com/segue-cluster/segue/node/internal/release/autorollout"
+	"github.com/segue-cluster/segue/node/internal/release/hooks"
+	"github.com/segue-cluster/segue/node/internal/release/preflight"
 )
 
 // Defaults of [RolloutPolicy] and [RolloutHooks].

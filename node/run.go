@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/logqueue"
-	"github.com/segue-cluster/segue/node/internal/api"
-	"github.com/segue-cluster/segue/node/internal/control"
+	"github.com/segue-cluster/segue/node/internal/core/control"
+	"github.com/segue-cluster/segue/node/internal/operate/api"
 )
 
 var errRunning = errors.New("node: Close was called on a running node; cancel the context of Run instead")

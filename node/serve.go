@@ -15,8 +15,8 @@ import (
 	"github.com/segue-cluster/segue/internal/dashboard"
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/node/internal/hijack"
-	"github.com/segue-cluster/segue/node/internal/traffic"
+	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/traffic"
 	"github.com/segue-cluster/segue/takeover"
 )
 

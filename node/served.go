@@ -2,8 +2,8 @@ package node
 
 import (
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // Served reports whether every node that can own processes of a kind defines this release's

@@ -10,10 +10,10 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/node/internal/codec"
-	"github.com/segue-cluster/segue/node/internal/eventlog"
-	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/eventlog"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // maxEventBytes limits an encoded event.

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/metrics"
+	"github.com/segue-cluster/segue/node/internal/operate/metrics"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // A Tracer creates a node's spans. The module github.com/segue-cluster/segue/otelsegue

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/transport"
-	"github.com/segue-cluster/segue/node/internal/traffic"
+	"github.com/segue-cluster/segue/node/internal/release/traffic"
 )
 
 // receiveTraffic lets other nodes pass requests to the server's current handler, until serving is done.

@@ -20,8 +20,8 @@ import (
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/node/internal/preflight"
-	"github.com/segue-cluster/segue/node/internal/statescan"
+	"github.com/segue-cluster/segue/node/internal/process/statescan"
+	"github.com/segue-cluster/segue/node/internal/release/preflight"
 )
 
 type (

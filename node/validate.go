@@ -22,7 +22,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/gates"
+	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/takeover"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/segue-cluster/segue/node/internal/hooks"
+	"github.com/segue-cluster/segue/node/internal/release/hooks"
 )
 
 func (c Config) webhook() hooks.Endpoint {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/node/internal/follow"
-	"github.com/segue-cluster/segue/node/internal/presence"
+	"github.com/segue-cluster/segue/node/internal/calls/follow"
+	"github.com/segue-cluster/segue/node/internal/calls/presence"
 )
 
 // attach keeps the member present, if the endpoint has presence. A refusal ends the subscription.

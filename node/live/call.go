@@ -9,8 +9,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/node/internal/gateway"
-	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/node/internal/calls/gateway"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
 )
 
 const (

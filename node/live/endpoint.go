@@ -7,8 +7,8 @@ import (
 
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/node/internal/codec"
-	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // An Endpoint is a result of [Stream], [Query] or [Call]. It may be [node.Internal], which hides it only from the gateway.

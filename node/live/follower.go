@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/node/internal/eventlog"
-	"github.com/segue-cluster/segue/node/internal/follow"
+	"github.com/segue-cluster/segue/node/internal/calls/follow"
+	"github.com/segue-cluster/segue/node/internal/core/eventlog"
 	"github.com/segue-cluster/segue/stream"
 )
 

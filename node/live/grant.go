@@ -12,10 +12,10 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
-	"github.com/segue-cluster/segue/node/internal/codec"
-	"github.com/segue-cluster/segue/node/internal/gateway"
-	"github.com/segue-cluster/segue/node/internal/presence"
-	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/node/internal/calls/gateway"
+	"github.com/segue-cluster/segue/node/internal/calls/presence"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/core/codec"
 )
 
 const authorizeTimeout = 10 * time.Second

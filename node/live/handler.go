@@ -17,7 +17,7 @@ import (
 
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/node/internal/gateway"
+	"github.com/segue-cluster/segue/node/internal/calls/gateway"
 )
 
 var (

@@ -10,10 +10,10 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/node/internal/codec"
-	"github.com/segue-cluster/segue/node/internal/lifecycle"
-	"github.com/segue-cluster/segue/node/internal/router"
-	"github.com/segue-cluster/segue/node/internal/watch"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/calls/watch"
+	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 )
 
 // A pageError is an error as a page may see it.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/node/internal/presence"
-	"github.com/segue-cluster/segue/node/internal/router"
-	"github.com/segue-cluster/segue/node/internal/watch"
+	"github.com/segue-cluster/segue/node/internal/calls/presence"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/calls/watch"
 )
 
 // A subscription is a stream or a watched query of a socket.

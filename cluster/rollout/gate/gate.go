@@ -12,7 +12,7 @@
 //
 // This package compares the totals of two releases. Nodes use that comparison only if some node runs Segue 0.3.0
 // or earlier. Otherwise they apply the same limits to each shard before and after its move; see package
-// internal/paired.
+// node/internal/core/paired.
 //
 // # Guarantees
 //

@@ -1,0 +1,114 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/calls/watch"
+	"github.com/segue-cluster/segue/node/internal/core/eventlog"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+)
+
+// Follow yields the items of a topic until ctx ends or the node stops. Each yielded slice is valid only until the
+// next iteration. An error that persists is yielded only once, and following continues after it.
+func (s *Service) Follow(ctx context.Context, t Topic, from eventlog.Start) iter.Seq2[[]Batch, error] {
+	t.anchored = from.After.Anchored()
+
+	return func(yield func([]Batch, error) bool) {
+		f := follower{feed: s.join(t), from: from}
+		defer s.leave(f.feed)
+
+		for {
+			list, err := f.next(ctx)
+			if ctx.Err() != nil || !yield(list, err) || errors.Is(err, lifecycle.ErrStopped) {
+				return
+			}
+		}
+	}
+}
+
+// A follower is the state of one call of Follow. It keeps only its position, and reads the items from a feed that
+// all followers of the topic share.
+type follower struct {
+	feed     *feed
+	from     eventlog.Start
+	list     []Batch
+	reported error // the last error yielded; nil after a successful read
+	checked  bool  // the follower's own read has confirmed the feed's view of whether the process exists
+	awaited  bool  // the process was missing, so the follower is owed even its first event
+}
+
+// next waits for items or a new error.
+func (f *follower) next(ctx context.Context) ([]Batch, error) {
+	for ctx.Err() == nil {
+		changed, err := f.poll(ctx)
+		if len(f.list) > 0 {
+			f.from, f.reported = eventlog.Start{After: f.list[len(f.list)-1].end()}, nil
+
+			return f.list, nil
+		}
+
+		repeated := SameError(err, f.reported)
+		f.reported = err
+		f.awaited = f.awaited || errors.Is(err, segue.ErrNotFound)
+
+		switch {
+		case err != nil && !repeated:
+			return nil, err
+		case changed == nil:
+			clock.Pause(ctx, RetryPause)
+		default:
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+
+	return nil, context.Cause(ctx)
+}
+
+// poll fills f.list. If the list stays empty, the returned channel signals when to poll again. The channel is nil
+// if the follower's own read from the owner failed.
+func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
+	clear(f.list)
+
+	list, inside, seen := f.feed.look(f.from, f.list[:0])
+	f.list = list
+
+	switch {
+	case len(list) > 0, seen.reads == 0:
+		return seen.read, nil
+	case !f.checked && errors.Is(seen.err, segue.ErrNotFound): // the process may have been created since the feed's read
+	case inside, seen.err != nil:
+		return seen.changed, seen.err
+	}
+
+	from := f.from
+	from.Oldest = from.Oldest && !f.awaited
+
+	b, err := f.feed.catchUp(ctx, from, seen)
+	f.checked = err != nil || seen.err == nil
+
+	if err != nil {
+		return nil, err
+	}
+
+	if f.from.Oldest || len(b.Items) > 0 {
+		f.list = append(f.list, b)
+	}
+
+	return seen.read, nil
+}
+
+// SameError reports whether err repeats an earlier error, and so need not be reported to a follower.
+func SameError(err, earlier error) bool {
+	if err == nil || earlier == nil {
+		return false
+	}
+
+	return segue.CodeOf(err) == segue.CodeOf(earlier) && watch.CutOff(err) == watch.CutOff(earlier) && !errors.Is(err, lifecycle.ErrStopped)
+}

@@ -1,0 +1,89 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/node/internal/core/control"
+	"github.com/segue-cluster/segue/node/internal/release/autorollout"
+)
+
+var _ autorollout.Backend = (*Backend)(nil)
+
+// StartAutomatic implements [autorollout.Backend].
+func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failure string) error {
+	if failure != "" {
+		// The rollout has failed already, but still record the result of the gate "answers": the record keeps the
+		// release from serving the kinds in which it behaves differently.
+		if slices.Contains(req.Gates, admin.GateAnswers) {
+			if _, err := b.passAnswers(ctx, &req, b.nextRevision()); err != nil {
+				return err
+			}
+		}
+
+		req.Gates = nil
+		_, err := b.Begin(ctx, func(t *ownership.Table) (ownership.RolloutStart, segue.Revision, error) {
+			return b.startCommand(t, req, failure)
+		})
+
+		return err
+	}
+
+	if err := b.Preflight.Check(ctx, req.To); err != nil {
+		return err
+	}
+
+	var err error
+	req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates)
+	if err != nil { // warnings about gates without data are dropped; the readiness probe shows those gates
+		return err
+	}
+
+	level := uint32(ownership.LevelStageTime)
+	if len(req.Gates) > 0 {
+		level = ownership.LevelGates
+	}
+
+	if err := control.RaiseLevel(ctx, b.Cluster, level, "run an automatic rollout"); err != nil {
+		return err
+	}
+
+	_, err = b.start(ctx, req, notes.ChosenShards{})
+
+	return err
+}
+
+// RetryRollout implements [httpapi.Pauser].
+func (b *Backend) RetryRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error) {
+	retried, err := b.Hooks.Retry(ctx, revision)
+	if err == nil && !retried {
+		err = b.retryRelease(ctx, revision)
+	}
+
+	if err != nil {
+		return admin.Rollout{}, err
+	}
+
+	return b.rollout(ctx, revision, func(*ownership.Rollout) bool { return true })
+}
+
+// retryRelease lets the nodes of a failed rollout's target start another one.
+func (b *Backend) retryRelease(ctx context.Context, revision segue.Revision) error {
+	var err error
+
+	profiles := b.Cluster.Restricted()
+
+	b.Cluster.Table(func(t *ownership.Table) { err = autorollout.CheckRetry(t.WithProfiles(profiles), revision) })
+
+	if err != nil {
+		return fmt.Errorf("retry: %w", err)
+	}
+
+	return notes.Retry.Of(revision).Set(ctx, b.Cluster, notes.Marker{})
+}

@@ -1,0 +1,296 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/process/operator"
+)
+
+// A run is the state of one backup on the node that coordinates it.
+type run struct {
+	svc  *Service
+	cut  *cut
+	ctx  context.Context
+	fail context.CancelCauseFunc
+
+	losses losses // losses from before the backup began
+
+	writing chan struct{}      // a semaphore for out
+	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
+
+	mu     sync.Mutex // guards shards
+	shards []shardRun
+}
+
+// shardRun is the progress of one shard.
+type shardRun struct {
+	copies map[segue.Address]chan struct{} // each is closed when its process is copied or found not to exist
+	closed bool                            // no more copies start; a process that is not in copies is left out
+}
+
+// Backup implements [httpapi.Backups].
+func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) (err error) {
+	lost, err := s.losses(ctx)
+	if err == nil && len(lost.shards) > 0 {
+		err = s.requireRecovery(ctx, "back up a cluster with unaccepted losses")
+	}
+
+	if err != nil {
+		return err
+	}
+
+	header := s.header(ctx)
+	header.Losses = lost.shards
+
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+
+	r := &run{
+		svc:     s,
+		cut:     newCut(s, header.ID),
+		ctx:     ctx,
+		fail:    fail,
+		losses:  lost,
+		writing: make(chan struct{}, 1),
+		shards:  make([]shardRun, s.Cluster.Shards()),
+	}
+	if !acquire(ctx, func() bool { return s.current.CompareAndSwap(nil, r) }) {
+		return errRunning
+	}
+
+	defer s.current.Store(nil)
+	defer r.cut.lower(ctx)
+
+	r.out, err = open(header)
+	if err != nil {
+		return err
+	}
+
+	if err := r.cut.confirm(ctx); err != nil {
+		return err
+	}
+
+	if err := r.copyAll(); err != nil {
+		return err
+	}
+
+	if err := errors.Join(r.cut.confirm(ctx), explainLoss(s.noLossSince(ctx, lost))); err != nil {
+		return err
+	}
+
+	s.Log.InfoContext(ctx, "wrote backup", "backup", header.ID, "processes", r.out.Totals.Processes, "bytes", r.out.Totals.Bytes)
+
+	return r.out.Close()
+}
+
+func (s *Service) header(ctx context.Context) backupfile.Header {
+	h := backupfile.Header{ID: rand.Text(), Expected: s.Expected(ctx), Started: time.Now().UTC()}
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		h.Cluster = t.Cluster
+
+		for _, shard := range t.All() {
+			if release := t.Members[shard.Owner].Release; release != "" && !slices.Contains(h.Releases, release) {
+				h.Releases = append(h.Releases, release)
+			}
+		}
+	})
+
+	slices.Sort(h.Releases)
+
+	return h
+}
+
+// copyAll copies every shard. Nothing writes to the backup after it has returned.
+func (r *run) copyAll() error {
+	var maintainer sync.WaitGroup
+
+	stop := make(chan struct{})
+
+	maintainer.Go(func() {
+		if err := r.cut.maintain(r.ctx, stop); err != nil {
+			r.fail(err)
+		}
+	})
+
+	g := newGroup(r.ctx)
+	defer g.stop()
+
+	for shard := range segue.ShardID(len(r.shards)) {
+		if r.ctx.Err() == nil {
+			err := r.svc.list(r.ctx, ListRequest{Shard: shard, Ended: true, Lossy: r.losses.include(shard)},
+				func(addr segue.Address) error {
+					return g.start(func(ctx context.Context) error { return r.await(ctx, addr) })
+				})
+			if err != nil {
+				r.fail(explainLoss(err))
+			}
+		}
+
+		_ = g.drain() // a failed copy cancels r.ctx, whose cause is returned below
+		r.closeShard(shard)
+	}
+
+	close(stop)
+	maintainer.Wait()
+
+	return context.Cause(r.ctx)
+}
+
+// closeShard lets no more copies of a shard's processes start, and waits for the running ones. Those were
+// requested by a node's [Barrier], which delays a message until its sender and receiver are copied.
+func (r *run) closeShard(id segue.ShardID) {
+	r.mu.Lock()
+	s := &r.shards[id]
+	s.closed = true
+	r.mu.Unlock()
+
+	for _, done := range s.copies { // the map no longer changes
+		<-done
+	}
+
+	r.mu.Lock()
+	s.copies = nil
+	r.mu.Unlock()
+}
+
+// await starts the copy of a process if necessary, and waits for it. The copy continues if ctx ends.
+func (r *run) await(ctx context.Context, addr segue.Address) error {
+	r.mu.Lock()
+	s := &r.shards[segue.ShardOf(addr, uint32(len(r.shards)))]
+
+	done := s.copies[addr]
+	if done == nil && !s.closed {
+		if s.copies == nil {
+			s.copies = map[segue.Address]chan struct{}{}
+		}
+
+		done = make(chan struct{})
+		s.copies[addr] = done
+
+		go func() {
+			defer close(done)
+
+			if err := r.tolerate(addr, r.copyOne(addr)); err != nil {
+				r.fail(explainLoss(fmt.Errorf("failed to copy %s: %w", addr, err)))
+			}
+		}()
+	}
+
+	r.mu.Unlock()
+
+	if done != nil {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+
+	return context.Cause(r.ctx)
+}
+
+func (r *run) copyOne(addr segue.Address) error {
+	if err := r.cut.awaitSettled(r.ctx, addr); err != nil {
+		return err
+	}
+
+	p := backupfile.Process{Address: addr}
+
+	err := retry(r.ctx, func(ctx context.Context) error {
+		a, err := r.svc.query(ctx, addr, &operator.BackupQuery{})
+		if err != nil {
+			return err
+		}
+
+		p.Condition = a.Saved.Condition
+		p.Record, err = peer.Fetch(ctx, r.svc.Peers, a.Saved.Record, a.Saved.Offer)
+		if err == nil && a.Outbox {
+			p.Record, err = r.svc.Images.EditOutbox(p.Record, r.undelivered)
+		}
+
+		return err
+	})
+	if err != nil || len(p.Record) == 0 {
+		return err
+	}
+
+	r.writing <- struct{}{}
+	defer func() { <-r.writing }()
+
+	return r.out.Add(p)
+}
+
+// undelivered removes the messages that their receivers already have.
+func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error) {
+	byReceiver := map[string][]handoff.ClientID{}
+	for i := range outbox {
+		byReceiver[outbox[i].To] = append(byReceiver[outbox[i].To], outbox[i].Request.Client)
+	}
+
+	for receiver, ids := range byReceiver {
+		to, err := segue.ParseAddress(receiver)
+		if err != nil {
+			return nil, err
+		}
+
+		a, err := r.svc.query(r.ctx, to, &operator.BackupQuery{Delivered: ids})
+		if err == nil {
+			outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
+		} else if r.tolerate(to, err) != nil {
+			return nil, explainLoss(err) // hides ErrProcessLost, which the caller would take for a loss of the sender
+		}
+	}
+
+	return outbox, nil
+}
+
+func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
+	r := s.current.Load()
+	if r == nil || r.cut.backup != q.Backup {
+		return nil // the backup has ended
+	}
+
+	for _, name := range q.Processes {
+		addr, err := segue.ParseAddress(name)
+		if err == nil {
+			err = r.await(ctx, addr)
+		}
+
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// tolerate drops the error for a lost process if its shard already had losses when the backup began. The backup's
+// header lists those shards as incomplete.
+func (r *run) tolerate(addr segue.Address, err error) error {
+	if errors.Is(err, segue.ErrProcessLost) && r.losses.include(segue.ShardOf(addr, uint32(len(r.shards)))) {
+		return nil
+	}
+
+	return err
+}
+
+func explainLoss(err error) error {
+	if errors.Is(err, segue.ErrProcessLost) {
+		return fmt.Errorf(`%s; the cluster lost processes during the backup: run it again for a backup without them, `+
+			`or first restore them and run "segue losses accept": %w`, err.Error(), segue.ErrRefused)
+	}
+
+	return err
+}

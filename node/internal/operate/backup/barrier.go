@@ -1,0 +1,171 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+)
+
+const (
+	// HoldLease is how long a barrier stays up after the coordinator last renewed it.
+	HoldLease = 10 * time.Second
+	// MaxCopied bounds the cache of processes that are known to be copied.
+	maxCopied = 1 << 16
+	// MaxUnsettled bounds the deliveries that a [HoldResponse] names.
+	maxUnsettled = 256
+)
+
+// A HoldRequest raises, renews or lowers the barrier of a node. It is part of the wire format.
+type HoldRequest struct {
+	Backup string `msgpack:"b"`
+	End    bool   `msgpack:"e"`
+}
+
+// A HoldResponse describes the message deliveries that began before the node's [Barrier] was raised. It is part of
+// the wire format.
+type HoldResponse struct {
+	// Bypassed is set if this request raised the barrier, and the node has delivered messages before.
+	Bypassed bool `msgpack:"b"`
+	// Unsettled has the senders and receivers of the deliveries that began before the barrier and are still in
+	// progress.
+	Unsettled []string `msgpack:"u"`
+	More      bool     `msgpack:"m"` // Unsettled is truncated
+}
+
+// A CopyRequest asks the coordinator to copy processes now, unless it already has. It is part of the wire format.
+type CopyRequest struct {
+	Backup    string   `msgpack:"b"`
+	Processes []string `msgpack:"p"`
+}
+
+// A Barrier keeps this node from delivering a message before the running backup, if any, has copied
+// its sender and its receiver.
+type Barrier struct {
+	Peers *peer.Client
+
+	mu        sync.Mutex // guards the fields below
+	current   *hold
+	inFlight  map[delivery]int
+	delivered bool
+}
+
+// A hold is the barrier of one backup.
+type hold struct {
+	backup      string
+	coordinator segue.NodeID
+	until       time.Time
+	copied      map[segue.Address]bool
+}
+
+type delivery struct {
+	from, to segue.Address
+	under    *hold // nil if no backup was running
+}
+
+// active returns nil if no backup is running. The lock is held.
+func (b *Barrier) active() *hold {
+	if b.current != nil && time.Now().After(b.current.until) {
+		b.current = nil
+	}
+
+	return b.current
+}
+
+// Deliver calls send when a message may be delivered. Its own errors match [segue.ErrRetry].
+func (b *Barrier) Deliver(ctx context.Context, from, to segue.Address, send func() error) error {
+	d, copied := b.begin(from, to)
+	defer b.end(d)
+
+	if !copied {
+		if err := b.awaitCopies(ctx, d); err != nil {
+			return segue.FromCode(segue.ErrRetry.Code(), "waiting for a backup: "+err.Error())
+		}
+	}
+
+	return send()
+}
+
+func (b *Barrier) begin(from, to segue.Address) (d delivery, copied bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if b.inFlight == nil {
+		b.inFlight = map[delivery]int{}
+	}
+
+	d = delivery{from, to, b.active()}
+	b.inFlight[d]++
+	b.delivered = true
+
+	return d, d.under == nil || (d.under.copied[from] && d.under.copied[to])
+}
+
+func (b *Barrier) end(d delivery) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.inFlight[d]--
+	if b.inFlight[d] == 0 {
+		delete(b.inFlight, d)
+	}
+}
+
+func (b *Barrier) awaitCopies(ctx context.Context, d delivery) error {
+	ctx, cancel := context.WithTimeout(ctx, HoldLease)
+	defer cancel()
+
+	h := d.under
+
+	q := &CopyRequest{Backup: h.backup, Processes: []string{d.from.String(), d.to.String()}}
+	if _, err := ask(ctx, b.Peers, h.coordinator, &Request{Copy: q}); err != nil {
+		return err
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if len(h.copied) >= maxCopied {
+		clear(h.copied)
+	}
+
+	h.copied[d.from], h.copied[d.to] = true, true
+
+	return nil
+}
+
+func (b *Barrier) hold(coordinator segue.NodeID, q *HoldRequest) (a HoldResponse, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	switch h := b.active(); {
+	case h != nil && h.backup != q.Backup:
+		return a, errRunning
+	case q.End:
+		b.current = nil
+
+		return a, nil
+	case h == nil:
+		b.current = &hold{backup: q.Backup, coordinator: coordinator, copied: map[segue.Address]bool{}}
+		a.Bypassed = b.delivered
+	}
+
+	b.current.until = time.Now().Add(HoldLease)
+
+	for d := range b.inFlight {
+		switch {
+		case d.under == b.current:
+		case len(a.Unsettled) >= 2*maxUnsettled:
+			a.More = true
+		default:
+			a.Unsettled = append(a.Unsettled, d.from.String(), d.to.String())
+		}
+	}
+
+	return a, nil
+}
+
+var errRunning = fmt.Errorf("another backup is running; try again when it has ended: %w", segue.ErrRefused)

@@ -1,0 +1,201 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+)
+
+const (
+	renewEvery   = time.Second
+	renewTimeout = 2 * time.Second
+	pollEvery    = 10 * time.Millisecond // for new members and unsettled deliveries
+)
+
+// A cut keeps the [Barrier] of every node up for one backup. A barrier delays each message until the backup has
+// copied its sender and receiver. A delivery that began before the barrier and is still in progress is unsettled:
+// its sender and receiver must not be copied until it ends.
+type cut struct {
+	svc    *Service
+	backup string
+	nodes  map[segue.NodeID]*barrierState // used by one goroutine at a time
+	raised bool                           // all barriers were up at once; copying may have begun
+
+	mu        sync.Mutex // guards the fields below
+	unsettled func(segue.Address) bool
+	changed   chan struct{} // closed when unsettled is replaced
+}
+
+// barrierState is what the coordinator knows of one node's barrier.
+type barrierState struct {
+	renewed time.Time // when the last answered request was sent, or the node was first seen
+	answer  *HoldResponse
+	err     error // the last request's error
+}
+
+func newCut(s *Service, backup string) *cut {
+	return &cut{
+		svc: s, backup: backup, nodes: map[segue.NodeID]*barrierState{},
+		unsettled: func(segue.Address) bool { return true }, changed: make(chan struct{}),
+	}
+}
+
+// confirm returns when the barriers of all nodes are up.
+func (c *cut) confirm(ctx context.Context) error {
+	err := retry(ctx, func(ctx context.Context) error {
+		missing, err := c.renew(ctx)
+		if err == nil && missing != nil {
+			err = segue.FromCode(segue.ErrRetry.Code(), missing.Error())
+		}
+
+		return err
+	})
+
+	c.raised = err == nil
+	c.publish()
+
+	return err
+}
+
+// maintain renews the barriers until ctx or stop ends.
+func (c *cut) maintain(ctx context.Context, stop <-chan struct{}) error {
+	for last := time.Now(); clock.Pause(ctx, pollEvery); {
+		select {
+		case <-stop:
+			return nil
+		default:
+		}
+
+		if time.Since(last) < renewEvery && !slices.ContainsFunc(c.svc.hosts(), c.urgent) {
+			continue
+		}
+
+		last = time.Now()
+
+		if _, err := c.renew(ctx); err != nil {
+			return err
+		}
+
+		c.publish()
+	}
+
+	return nil
+}
+
+// urgent reports whether a node is new, or has unsettled deliveries.
+func (c *cut) urgent(node segue.NodeID) bool {
+	n := c.nodes[node]
+
+	return n == nil || n.answer == nil || len(n.answer.Unsettled) > 0
+}
+
+// renew asks every node once to raise or extend its barrier. It returns the error of a node that has not answered
+// as missing, and an error that must end the backup as fatal.
+func (c *cut) renew(ctx context.Context) (missing, fatal error) {
+	hosts, sent := c.svc.hosts(), time.Now()
+
+	for node := range c.nodes {
+		if !slices.Contains(hosts, node) {
+			delete(c.nodes, node)
+		}
+	}
+
+	var wg sync.WaitGroup
+
+	for _, node := range hosts {
+		if c.nodes[node] == nil {
+			c.nodes[node] = &barrierState{renewed: sent}
+		}
+
+		n := c.nodes[node]
+
+		wg.Go(func() {
+			var a *Response
+			a, n.err = c.ask(ctx, node, false)
+			if n.err == nil {
+				n.renewed, n.answer = sent, &a.Hold
+			}
+		})
+	}
+
+	wg.Wait()
+
+	for node, n := range c.nodes {
+		switch {
+		case errors.Is(n.err, segue.ErrRefused):
+			return nil, n.err
+		case c.raised && ((n.err == nil && n.answer.Bypassed) || time.Since(n.renewed) > HoldLease):
+			return nil, fmt.Errorf("node %s was out of contact and may have delivered messages that the backup lacks; run it again: %w",
+				c.svc.Peers.NameOf(node), segue.ErrRefused)
+		case n.err != nil:
+			missing = n.err
+		}
+	}
+
+	return missing, nil
+}
+
+func (c *cut) ask(ctx context.Context, node segue.NodeID, end bool) (*Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	defer cancel()
+
+	return ask(ctx, c.svc.Peers, node, &Request{Hold: &HoldRequest{Backup: c.backup, End: end}})
+}
+
+// publish tells waiting copies which processes take part in deliveries that began before the backup.
+func (c *cut) publish() {
+	names, all := map[string]bool{}, !c.raised
+
+	for _, n := range c.nodes {
+		if n.answer == nil {
+			continue
+		}
+
+		all = all || n.answer.More
+
+		for _, name := range n.answer.Unsettled {
+			names[name] = true
+		}
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.unsettled = func(addr segue.Address) bool { return all || (len(names) > 0 && names[addr.String()]) }
+
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// awaitSettled returns when a process may be copied. The router's timeout bounds each delivery.
+func (c *cut) awaitSettled(ctx context.Context, addr segue.Address) error {
+	for {
+		c.mu.Lock()
+		unsettled, changed := c.unsettled(addr), c.changed
+		c.mu.Unlock()
+
+		if !unsettled {
+			return nil
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// lower ends the barriers. The barrier of an unreachable node expires after [HoldLease].
+func (c *cut) lower(ctx context.Context) {
+	_, _ = peer.All(context.WithoutCancel(ctx), c.svc.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+		return c.ask(ctx, node, true)
+	})
+}

@@ -1,0 +1,110 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+)
+
+// afterAll sorts after every address.
+const afterAll = "~"
+
+// losses are the unaccepted losses of the cluster at one time.
+type losses struct {
+	shards []backupfile.Loss // ascending
+	newest uint64            // log index of the newest loss, accepted or not
+}
+
+// losses returns the losses that were committed before the call.
+func (s *Service) losses(ctx context.Context) (l losses, err error) {
+	if err := s.Lifecycle.Wait(ctx); err != nil {
+		return l, fmt.Errorf("%w: %w", err, segue.ErrRetry)
+	}
+
+	if err := retry(ctx, s.Cluster.CatchUp); err != nil {
+		return l, err
+	}
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		for _, shard := range t.Unaccepted() {
+			l.shards = append(l.shards, lossOf(t, shard))
+		}
+
+		if n := len(t.Losses); n > 0 {
+			l.newest = t.Losses[n-1].Index
+		}
+	})
+
+	return l, nil
+}
+
+// settledLosses waits until every shard is served, because a dead owner's loss is recorded only
+// when its shard is reassigned.
+func (s *Service) settledLosses(ctx context.Context) (losses, error) {
+	if _, err := s.losses(ctx); err != nil { // called only to wait until this node's table is up to date
+		return losses{}, err
+	}
+
+	for shard := range segue.ShardID(s.Cluster.Shards()) {
+		q := &Request{List: &ListRequest{Shard: shard, After: afterAll}}
+		if _, err := s.askOwner(ctx, shard, func() *Request { return q }); err != nil && !errors.Is(err, segue.ErrProcessLost) {
+			return losses{}, fmt.Errorf("failed to reach the owner of shard %d: %w", shard, err)
+		}
+	}
+
+	return s.losses(ctx)
+}
+
+func lossOf(t *ownership.Table, shard segue.ShardID) backupfile.Loss {
+	loss := backupfile.Loss{Shard: shard}
+
+	for i := range t.Losses {
+		if l := &t.Losses[i]; l.Shard == shard && l.Accepted == 0 {
+			loss.Count += l.Count
+			loss.Processes = append(loss.Processes, l.Names...)
+		}
+	}
+
+	loss.Count = max(loss.Count, t.Shards[shard].Lost) // t.Losses may undercount, since it keeps only recent entries
+
+	return loss
+}
+
+func (l losses) include(shard segue.ShardID) bool {
+	_, found := slices.BinarySearchFunc(l.shards, shard, func(l backupfile.Loss, id segue.ShardID) int { return int(l.Shard) - int(id) })
+
+	return found
+}
+
+// noLossSince returns [segue.ErrProcessLost] if the cluster has lost more than before.
+func (s *Service) noLossSince(ctx context.Context, before losses) error {
+	now, err := s.losses(ctx)
+	if err == nil && now.newest != before.newest {
+		return fmt.Errorf("a node failed: %w", segue.ErrProcessLost)
+	}
+
+	return err
+}
+
+// requireRecovery returns an error if any node is too old to back up or restore a cluster that has losses.
+func (s *Service) requireRecovery(ctx context.Context, what string) error {
+	return retry(ctx, func(ctx context.Context) error {
+		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+			a, err := ask(ctx, s.Peers, node, &Request{Recovers: true})
+			if errors.Is(err, segue.ErrBadRequest) {
+				err = fmt.Errorf("node %s runs a version of Segue that cannot %s; upgrade or stop it first: %w",
+					s.Peers.NameOf(node), what, segue.ErrRefused)
+			}
+
+			return a, err
+		})
+
+		return err
+	})
+}

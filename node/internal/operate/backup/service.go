@@ -1,0 +1,276 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/process/operator"
+)
+
+const (
+	// Patience is how long one process, shard or node may be unavailable before a backup or restore fails.
+	Patience = time.Minute
+	// Parallel is the number of processes that are copied or restored at a time.
+	parallel = 32
+)
+
+// A Service coordinates backups and restores, and takes part in those of other nodes.
+type Service struct {
+	Cluster   *cluster.Cluster
+	Names     kind.Names
+	Images    *image.Codec
+	Operator  *operator.Service
+	Lifecycle *lifecycle.State
+	Peers     *peer.Client
+	Router    *router.Router
+	Barrier   Barrier
+	Log       *slog.Logger
+	// Passivates reports whether the processes of a kind can leave memory.
+	Passivates func(kindName string) bool
+	// Expected estimates the number of processes in the cluster.
+	Expected func(ctx context.Context) uint64
+	// Flush returns when this node has stored all acknowledged turns. It is nil without durability.
+	Flush func(ctx context.Context) error
+	// Memory reports how many bytes of state this node can hold.
+	Memory interface{ Capacity() uint64 }
+	// Staged tracks the staged processes that this node's host reports.
+	Staged StagedSet
+
+	current   atomic.Pointer[run] // the backup that this node coordinates
+	restoring atomic.Bool
+}
+
+// A Request is the wire format of a call of [peer.MethodBackup]. Exactly one field is set.
+type Request struct {
+	Hold  *HoldRequest  `msgpack:"h,omitempty"`
+	Copy  *CopyRequest  `msgpack:"c,omitempty"`
+	List  *ListRequest  `msgpack:"l,omitempty"`
+	Check *CheckRequest `msgpack:"k,omitempty"`
+	Flush bool          `msgpack:"f,omitempty"` // make all acknowledged turns durable
+	// Recovers is a capability probe. A node refuses it if it cannot back up and restore a cluster with losses.
+	Recovers bool `msgpack:"r,omitempty"`
+	// Rewinds is a capability probe. A node refuses it if it cannot reset the messages between restored processes
+	// to their state in the backup; see [operator.Rewind].
+	Rewinds bool `msgpack:"w,omitempty"`
+}
+
+// A Response answers a [Request]. It is part of the wire format.
+type Response struct {
+	Hold       HoldResponse `msgpack:"h"`
+	List       ListResponse `msgpack:"l"`
+	Unreadable string       `msgpack:"u"` // why the checked process cannot be served
+	// Capacity is the node's memory for processes in bytes, or 0 if the checked process can be passivated.
+	Capacity uint64 `msgpack:"c,omitempty"`
+	// UnreadableMessage is why a message of the checked process cannot be read.
+	UnreadableMessage string `msgpack:"m,omitempty"`
+	// Ended is why the checked process would be restored without its state.
+	Ended string `msgpack:"ended,omitempty"`
+}
+
+// Serve answers a request from the coordinator of a backup or restore, or from another node's [Barrier].
+func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *Response, err error) {
+	a = &Response{}
+
+	switch {
+	case q.Hold != nil:
+		a.Hold, err = s.Barrier.hold(from, q.Hold)
+	case q.Copy != nil:
+		err = s.serveCopy(ctx, q.Copy)
+	case q.List != nil:
+		a.List, err = s.serveList(q.List)
+	case q.Check != nil:
+		err = s.serveCheck(ctx, q.Check, a)
+	case q.Recovers, q.Rewinds:
+	case q.Flush:
+		if s.Flush != nil {
+			err = s.Flush(ctx)
+		}
+	default:
+		err = fmt.Errorf("empty backup request: %w", segue.ErrBadRequest)
+	}
+
+	return a, err
+}
+
+func ask(ctx context.Context, peers *peer.Client, node segue.NodeID, q *Request) (*Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
+	defer cancel()
+
+	a, err := peer.Ask[Response](ctx, peers, node, peer.MethodBackup, q)
+	if errors.Is(err, segue.ErrUnsupported) {
+		return nil, fmt.Errorf("node %s runs a version of Segue without backups; upgrade or stop it first: %w",
+			peers.NameOf(node), segue.ErrRefused)
+	}
+
+	return a, err
+}
+
+// askOwner sends a request to the owner of a shard. Each retry looks the owner up again.
+func (s *Service) askOwner(ctx context.Context, shard segue.ShardID, request func() *Request) (a *Response, err error) {
+	err = retry(ctx, func(ctx context.Context) error {
+		var owner segue.NodeID
+		s.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[shard].Owner })
+		if owner.IsZero() {
+			return fmt.Errorf("shard %d has no owner: %w", shard, segue.ErrRetry)
+		}
+
+		a, err = ask(ctx, s.Peers, owner, request())
+
+		return err
+	})
+
+	return a, err
+}
+
+// query sends a [operator.BackupQuery] to a process, once.
+func (s *Service) query(ctx context.Context, addr segue.Address, query *operator.BackupQuery) (*operator.BackupReply, error) {
+	b, err := wire.Marshal(query)
+	if err != nil {
+		return nil, fmt.Errorf("encode a query for %s: %w", addr, err)
+	}
+
+	q := s.Router.Acquire()
+	defer s.Router.Release(q)
+
+	q.Addr = addr
+	q.ReadOnly = true
+	q.Body = handoff.Body{Name: handoff.MessageBackup, Codec: handoff.CodecMsgpack, Bytes: b}
+
+	switch err := s.Router.Call(ctx, q); {
+	case errors.Is(err, segue.ErrNotFound):
+		return &operator.BackupReply{}, nil
+	case err != nil:
+		return nil, err
+	}
+
+	return operator.DecodeReply[operator.BackupReply](q.Outcome.Reply.Body)
+}
+
+// hosts returns the nodes that may run processes now.
+func (s *Service) hosts() (list []segue.NodeID) {
+	s.Cluster.Table(func(t *ownership.Table) {
+		for id, m := range t.Members {
+			if m.Hosting && !m.Fenced && !m.Suspended {
+				list = append(list, id)
+			}
+		}
+	})
+
+	return list
+}
+
+// flush returns when every node that has a store has stored all acknowledged turns.
+func (s *Service) flush(ctx context.Context) error {
+	return retry(ctx, func(ctx context.Context) error {
+		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+			return ask(ctx, s.Peers, node, &Request{Flush: true})
+		})
+
+		return err
+	})
+}
+
+// acquire repeats try for up to [HoldLease], and reports whether it succeeded. It waits because a previous backup
+// or restore whose client has just disconnected takes a moment to end.
+func acquire(ctx context.Context, try func() bool) bool {
+	for began := time.Now(); !try(); {
+		if time.Since(began) > HoldLease || !clock.Pause(ctx, router.MaxBackoff) {
+			return false
+		}
+	}
+
+	return true
+}
+
+// retry repeats f for as long as it fails temporarily, up to [Patience].
+func retry(ctx context.Context, f func(context.Context) error) error {
+	began := time.Now()
+	backoff := router.Backoff()
+
+	for {
+		err := f(ctx)
+		if err == nil || !temporary(err) || time.Since(began) > Patience {
+			return err
+		}
+
+		if !backoff.Wait(ctx) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func temporary(err error) bool {
+	return router.Retryable(err) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, segue.ErrMailboxFull) || errors.Is(err, segue.ErrBusy) || errors.Is(err, segue.ErrMemoryLimit) ||
+		errors.Is(err, segue.ErrStorage)
+}
+
+// A group runs up to [parallel] functions at a time, and cancels its context at the first error.
+type group struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	slots  chan struct{}
+	wg     sync.WaitGroup
+}
+
+func newGroup(ctx context.Context) *group {
+	ctx, cancel := context.WithCancelCause(ctx)
+
+	return &group{ctx: ctx, cancel: cancel, slots: make(chan struct{}, parallel)}
+}
+
+// start waits for a free slot. It returns the group's error, if there is one.
+func (g *group) start(f func(context.Context) error) error {
+	g.slots <- struct{}{}
+
+	g.wg.Go(func() {
+		defer func() { <-g.slots }()
+
+		if err := f(g.ctx); err != nil {
+			g.cancel(err)
+		}
+	})
+
+	return context.Cause(g.ctx)
+}
+
+// startRecord is [group.start] for a saved process. After a large record it waits for all functions, so that only
+// one such record is in memory at a time.
+func (g *group) startRecord(p backupfile.Process, f func(context.Context, backupfile.Process) error) error {
+	err := g.start(func(ctx context.Context) error { return f(ctx, p) })
+	if len(p.Record) > operator.MaxInline {
+		err = g.drain()
+	}
+
+	return err
+}
+
+// drain waits until no function runs, and returns the first error.
+func (g *group) drain() error {
+	g.wg.Wait()
+
+	return context.Cause(g.ctx)
+}
+
+// stop cancels the running functions and waits for them.
+func (g *group) stop() {
+	g.cancel(nil)
+	g.wg.Wait()
+}

@@ -1,0 +1,205 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+)
+
+const (
+	sliceTime    = time.Second // how long an owner works before it reports its progress
+	retryTimeout = time.Minute // how long a shard is retried without progress
+)
+
+// The bodies of [peer.MethodRewrite]. They are part of the wire format.
+type (
+	// A SliceRequest asks an owner to continue the rewrite of a shard.
+	SliceRequest struct {
+		Shard segue.ShardID `msgpack:"s"`
+		Kind  string        `msgpack:"k"` // "" for all
+		After string        `msgpack:"a"` // address; "" to begin
+		Rate  int           `msgpack:"r"`
+	}
+	// A SliceResponse says where to continue, or has no After at the end of the shard.
+	SliceResponse struct {
+		After string `msgpack:"a"`
+		Tally Tally  `msgpack:"t"`
+	}
+)
+
+// Rewrite has the owners store outdated processes again in the current schema version, one shard after the other.
+// An interrupted run needs no saved position, because the versions in the store show what remains.
+func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (sum admin.Rewrite, _ error) {
+	if k := s.Names[r.Kind]; k != nil {
+		r.Kind = k.Name
+	}
+
+	if err := s.check(ctx, r.Kind); err != nil {
+		return sum, err
+	}
+
+	sum.Shards = int(s.Cluster.Shards())
+	q := &SliceRequest{Kind: r.Kind, Rate: cmp.Or(r.Rate, admin.DefaultRewriteRate)}
+
+	for sum.ShardsDone < sum.Shards {
+		progress(sum)
+		q.Shard = segue.ShardID(sum.ShardsDone)
+
+		a, err := s.askOwner(ctx, q)
+		if err != nil {
+			return sum, fmt.Errorf("shard %d: %w", q.Shard, err)
+		}
+
+		sum.Rewritten += a.Tally.Rewritten
+		sum.Unreadable += a.Tally.Unreadable
+		sum.Example = cmp.Or(sum.Example, a.Tally.Example)
+
+		q.After = a.After
+		if a.After == "" {
+			sum.ShardsDone++
+		}
+	}
+
+	return sum, nil
+}
+
+// check refuses a rewrite while a node of another version may own or mirror the processes.
+func (s *Service) check(ctx context.Context, only string) error {
+	if err := errors.Join(s.Lifecycle.WaitFor(ctx, askTimeout), s.refuseInRollout()); err != nil {
+		return err
+	}
+
+	hosts, err := s.hostSchemas(ctx)
+	if err != nil {
+		return err
+	}
+
+	kinds := kindsOf(hosts)
+	if only != "" && kinds[only] == nil {
+		return fmt.Errorf(`no running release defines kind %q; "segue versions" lists the kinds: %w`, only, segue.ErrNotFound)
+	}
+
+	for name, k := range kinds {
+		if k.Needed != k.Head && (only == "" || only == name) {
+			return fmt.Errorf("nodes run versions %d and %d of kind %s; stop those of the release that is not in service first: %w",
+				k.Needed, k.Head, name, segue.ErrRefused)
+		}
+	}
+
+	return nil
+}
+
+// askOwner repeats a request while the shard moves or its owner recovers.
+func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse, error) {
+	backoff := clock.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+
+	for began := time.Now(); ; {
+		var owner segue.NodeID
+
+		s.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[q.Shard].Owner })
+
+		asking, cancel := context.WithTimeout(ctx, peer.Timeout)
+		a, err := peer.Ask[SliceResponse](asking, s.Peers, cmp.Or(owner, s.Cluster.ID()), peer.MethodRewrite, q)
+
+		cancel()
+
+		switch {
+		case errors.Is(err, segue.ErrUnsupported):
+			return nil, fmt.Errorf("%s runs a version of Segue before 0.4.0; upgrade it first: %w", s.Peers.NameOf(owner), segue.ErrRefused)
+		case err == nil, peer.Permanent(err), time.Since(began) > retryTimeout, !backoff.Wait(ctx):
+			return a, err
+		}
+	}
+}
+
+// ServeSlice rewrites outdated processes of a shard for about sliceTime.
+func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceResponse, error) {
+	after, err := segue.ParseAddress(q.After)
+	if uint32(q.Shard) >= s.Cluster.Shards() || q.Rate <= 0 || (err != nil && q.After != "") {
+		return nil, fmt.Errorf("invalid shard, rate or cursor: %w", segue.ErrBadRequest)
+	}
+
+	moved := fmt.Errorf("it is moving, loading or without an owner: %w", segue.ErrRetry)
+
+	began, owned := s.ownerPeriodOf(q.Shard)
+	if !owned {
+		return nil, moved
+	}
+
+	defer s.census.forget(q.Shard)
+
+	a, err := s.slice(ctx, q, after)
+	// If the shard has moved meanwhile, this node's stored copy may have been deleted during the scan.
+	if now, _ := s.ownerPeriodOf(q.Shard); now.epoch != began.epoch {
+		return nil, moved
+	}
+
+	return a, err
+}
+
+func (s *Service) slice(ctx context.Context, q *SliceRequest, after segue.Address) (*SliceResponse, error) {
+	var (
+		a      SliceResponse
+		batch  []segue.Address
+		failed error
+	)
+
+	until := time.Now().Add(sliceTime)
+	o := order{Discard: q.Kind != "", Sweep: q.Kind != "" && !s.Durable[q.Kind]}
+
+	err := s.scan(ctx, q, after, func(addr segue.Address, due bool) bool {
+		if due {
+			batch = append(batch, addr)
+		}
+
+		if len(batch) == batchSize(q.Rate) {
+			failed = s.write(ctx, batch, o, q.Rate, &a.Tally)
+			batch = batch[:0]
+		}
+
+		if !time.Now().Before(until) {
+			a.After = addr.String()
+		}
+
+		return failed == nil && a.After == ""
+	})
+	if err := errors.Join(err, failed); err != nil {
+		return nil, err
+	}
+
+	return &a, s.write(ctx, batch, o, q.Rate, &a.Tally)
+}
+
+// scan visits the processes of a shard after a cursor, and says which need a turn. A named kind that is not stored
+// may have shelves in memory.
+func (s *Service) scan(ctx context.Context, q *SliceRequest, after segue.Address, visit func(addr segue.Address, due bool) bool) error {
+	if s.Store != nil && (q.Kind == "" || s.Durable[q.Kind]) {
+		return s.Store.ScanVersions(ctx, q.Shard, after, func(addr segue.Address, version schema.Version) bool {
+			k := s.Kinds[addr.Kind]
+
+			return visit(addr, k != nil && version != k.State.Head() && (q.Kind == "" || q.Kind == addr.Kind))
+		})
+	}
+
+	list := s.processesOf(q.Shard, q.Kind)
+	slices.SortFunc(list, func(a, b segue.Address) int { return strings.Compare(a.Key, b.Key) })
+
+	for _, addr := range list {
+		if (q.After == "" || addr.Key > after.Key) && !visit(addr, true) {
+			break
+		}
+	}
+
+	return nil
+}

@@ -1,0 +1,138 @@
+package host
+
+import (
+	"container/heap"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/core/wake"
+)
+
+// timer is a message that a process sends to itself later.
+type timer struct {
+	p     *process
+	id    string
+	due   int64 // by the node's clock
+	body  handoff.Body
+	index int  // in the heap, -1 if it is not there
+	held  bool // it is due but may have crashed a node, so it fires only once the retry is recorded
+
+	abandoned string // why it becomes a dead letter instead of running again
+}
+
+// timers fires the timers of all processes of the node from one goroutine.
+type timers struct {
+	now  clock.Clock
+	fire func(shard segue.ShardID, addr segue.Address, id string)
+
+	mu   sync.Mutex // guards the field below
+	heap timerHeap
+	wake chan struct{}
+}
+
+func newTimers(now clock.Clock, fire func(segue.ShardID, segue.Address, string)) *timers {
+	return &timers{now: now, fire: fire, wake: make(chan struct{}, 1)}
+}
+
+// arm puts a timer into the queue. Arming one that is there moves it.
+func (t *timers) arm(x *timer) {
+	t.mu.Lock()
+	if x.index >= 0 && x.index < len(t.heap) && t.heap[x.index] == x {
+		heap.Fix(&t.heap, x.index)
+	} else {
+		heap.Push(&t.heap, x)
+	}
+	first := t.heap[0] == x
+	t.mu.Unlock()
+
+	if first {
+		wake.Signal(t.wake)
+	}
+}
+
+// disarm takes a timer out of the queue, if it is there.
+func (t *timers) disarm(x *timer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if x.index >= 0 && x.index < len(t.heap) && t.heap[x.index] == x {
+		heap.Remove(&t.heap, x.index)
+	}
+}
+
+// run fires due timers until ctx is done. A fired timer leaves the queue, but stays in its process until its turn
+// runs.
+func (t *timers) run(ctx context.Context) {
+	sleep := time.NewTimer(0)
+	defer sleep.Stop()
+
+	for {
+		due, wait := t.due()
+		for _, x := range due {
+			t.fire(x.p.shard, x.p.Addr, x.id)
+		}
+
+		sleep.Reset(wait)
+
+		select {
+		case <-sleep.C:
+		case <-t.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// due removes the due timers from the queue, and returns them with the time until the next one.
+func (t *timers) due() (due []*timer, wait time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	now := t.now()
+
+	for len(t.heap) > 0 && t.heap[0].due <= now {
+		due = append(due, heap.Pop(&t.heap).(*timer))
+	}
+
+	if len(t.heap) == 0 {
+		return due, time.Hour
+	}
+
+	return due, time.Duration(t.heap[0].due - now)
+}
+
+// timerHeap implements heap.Interface.
+type timerHeap []*timer
+
+func (h *timerHeap) Len() int           { return len(*h) }
+func (h *timerHeap) Less(i, j int) bool { return (*h)[i].due < (*h)[j].due }
+func (h *timerHeap) Swap(i, j int) {
+	s := *h
+	s[i], s[j] = s[j], s[i]
+	s[i].index, s[j].index = i, j
+}
+
+// Push implements heap.Interface.
+func (h *timerHeap) Push(x any) {
+	t := x.(*timer)
+	t.index = len(*h)
+	*h = append(*h, t)
+}
+
+// Pop implements heap.Interface.
+func (h *timerHeap) Pop() any {
+	old := *h
+	x := old[len(old)-1]
+	old[len(old)-1] = nil
+	x.index = -1
+	*h = old[:len(old)-1]
+
+	return x
+}
+
+// RunTimers fires due timers until ctx ends.
+func (h *Host) RunTimers(ctx context.Context) { h.timers.run(ctx) }

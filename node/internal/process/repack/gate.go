@@ -1,0 +1,186 @@
+package repack
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/prompt"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+)
+
+const (
+	footprintSamples = 64      // values from which the size of a decoded state is estimated
+	firstExpansion   = 8       // assumed ratio of decoded to encoded size, until a state of the kind was measured
+	readingEvery     = 32      // without pressure, one in this many turns takes a memory reading
+	processBytes     = 1 << 10 // the entries and the cached reply of a process
+	largeState       = 1 << 20 // decoded bytes; packing more on arrival would lengthen the pause
+)
+
+func footprint(state any) int { return wire.Footprint(state, footprintSamples) }
+
+// A Gate asks the governor before each turn, and charges it for the states that are decoded.
+type Gate struct {
+	memory *memlimit.Governor
+	kinds  map[string]*gatedKind
+}
+
+type gatedKind struct {
+	*kind.Kind
+
+	expansion atomic.Int64 // ratio of decoded to encoded size, as last measured
+	congested handoff.Limits
+}
+
+// staysSmall reports whether decoding a state takes no lasting memory.
+func (k *gatedKind) staysSmall() bool {
+	return packs(k.Kind, image.Pressure) || (k.Compact && k.Activate == nil)
+}
+
+// NewGate returns a gate for the kinds of a host.
+func NewGate(memory *memlimit.Governor, kinds map[string]*kind.Kind) *Gate {
+	g := &Gate{memory: memory, kinds: map[string]*gatedKind{}}
+
+	for name, k := range kinds {
+		gated := &gatedKind{Kind: k, congested: k.Limits.WithDefaults()}
+		gated.congested.Mailbox = min(gated.congested.Mailbox, memlimit.CongestedMailbox)
+		gated.expansion.Store(firstExpansion)
+		g.kinds[name] = gated
+	}
+
+	return g
+}
+
+// Limits returns a function like usual, except that mailboxes shrink while the node is congested. Requests that are
+// queued already stay.
+func (g *Gate) Limits(usual func(string) *handoff.Limits) func(string) *handoff.Limits {
+	return func(name string) *handoff.Limits {
+		if g.memory.Level() >= memlimit.Congested && g.kinds[name] != nil {
+			return &g.kinds[name].congested
+		}
+
+		return usual(name)
+	}
+}
+
+// AdmitTurn implements [host.Hooks].AdmitTurn.
+func (g *Gate) AdmitTurn(x host.Process, need host.Need) error {
+	if !g.memory.Limited() {
+		return nil
+	}
+
+	if _, unopened := x.Unopened(); !unopened && x.State != nil && g.memory.Level() < memlimit.Recovered && rand.N(readingEvery) != 0 {
+		return nil
+	}
+
+	if x.Open() != nil {
+		return nil // the turn reports the damaged record
+	}
+
+	k, encoded := g.kinds[x.Addr.Kind], x.EncodedSize()
+	turn := memlimit.Turn{Process: x.Addr, Cause: g.causeOf(x, need), Outbox: len(x.Outbox())}
+	turn.Repacks = need == host.NeedCheck || k.staysSmall()
+	turn.Message = x.Effect.Request.Want == host.WantNothing
+
+	if need == host.NeedCheck && k.Activate == nil && !k.HasContainers() { // it starts the deliveries and the idle expiry that free memory
+		turn.Cause, turn.Outbox = memlimit.Delivery, 0
+	}
+
+	if need != host.NeedCheck || !x.Is(image.Live) {
+		turn.Decodes = encoded * int(k.expansion.Load())
+	}
+
+	if err := g.memory.AdmitTurn(turn); err != nil {
+		return refusal(x, turn, err)
+	}
+	defer g.memory.Decoded(turn)
+
+	if turn.Decodes > 0 && x.Load() == nil && x.State != nil { // after a failure, the turn reports the parked process
+		k.expansion.Store(int64(g.charge(&x.Content, need == host.NeedCheck)/encoded + 1))
+	}
+
+	return nil
+}
+
+func refusal(x host.Process, turn memlimit.Turn, err error) error {
+	if turn.Outbox > 0 {
+		return fmt.Errorf("%s has undelivered messages (%d): %w", x.Addr, turn.Outbox, err)
+	}
+
+	return fmt.Errorf("%s: %w", x.Addr, err)
+}
+
+func (g *Gate) causeOf(x host.Process, need host.Need) memlimit.Cause {
+	switch req := x.Effect.Request; {
+	case need == host.NeedBuiltin, g.memory.Level() >= memlimit.Full && deletes(x.Kind(), &req.Body):
+		return memlimit.Reserved
+	case x.Effect.Timer != "" || req.Want == host.WantNothing:
+		return memlimit.Delivery
+	case req.N != 0:
+		return memlimit.Write
+	}
+
+	return memlimit.Read
+}
+
+// deletes reports whether a message is known to end its process.
+func deletes(k *kind.Kind, body *handoff.Body) bool {
+	h := k.Handlers[body.Name]
+	if h == nil || !h.MayDelete {
+		return false
+	}
+
+	message, _ := codec.DecodeBody(h.Message, body) // the turn reports a malformed message
+	d, ok := message.(prompt.Deletion)
+
+	return ok && d.Deletes(prompt.Mark{})
+}
+
+// Created implements [host.Hooks].Created. Without the charge, an import would overshoot the level at which new
+// processes are refused, until the next garbage collection.
+func (g *Gate) Created(state any) {
+	if g.memory.Level() >= memlimit.Sparing {
+		g.memory.Charge(processBytes + footprint(state))
+	}
+}
+
+// Arrived implements [host.Hooks].Arrived.
+func (g *Gate) Arrived(c *image.Content) {
+	if g.memory.Limited() && c.State != nil {
+		g.charge(c, true)
+	}
+}
+
+// charge accounts for a state that has just been decoded, and returns its size. If it can, it instead packs a
+// state that was only checked, so that a node needs no more memory for a process than its record took.
+func (g *Gate) charge(c *image.Content, onlyChecked bool) int {
+	size := footprint(c.State)
+
+	if !onlyChecked || !g.worthPacking(c, size) || !c.Repack() {
+		g.memory.Charge(size)
+	}
+
+	return size
+}
+
+// worthPacking applies long before the pressure does, because sweeps can pack neither the members of a block nor
+// states with pointers.
+func (g *Gate) worthPacking(c *image.Content, size int) bool {
+	from := memlimit.Sparing
+	if size > largeState {
+		from = memlimit.Reclaiming
+	}
+
+	k, level := g.kinds[c.Addr.Kind], g.memory.Usage().Level()
+	if k.Activate != nil || level < from {
+		return false
+	}
+
+	return (level >= memlimit.Exhausted && !k.staysSmall()) || size > wire.WeighAll(c.State, footprintSamples)*3/2
+}

@@ -1,0 +1,312 @@
+package autorollout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/node/internal/core/admission"
+	"github.com/segue-cluster/segue/node/internal/release/hooks"
+)
+
+// A View is the input of [Decide]: the cluster as one node sees it.
+type View struct {
+	Table     *ownership.Table // with the profiles of the nodes that placement avoids, if the leader reports them
+	Self      segue.NodeID
+	Policy    Policy
+	Judgement rollout.Judgement
+	// Stored is the other release that last served the stored state, if none of its nodes was running when this
+	// node started. Otherwise it is empty.
+	Stored string
+	// Settled is the latest rollout that had ended when the node joined, 0 for none.
+	Settled segue.Revision
+	// InPhase is how long the node has seen the current phase and stage of the active rollout,
+	// and UnderLeader how long it has seen the current leader.
+	InPhase, UnderLeader time.Duration
+}
+
+// An Action is what a node should do next.
+type Action uint8
+
+// The actions. Only a node that is not ready yet starts or supersedes a rollout.
+const (
+	Wait      Action = iota
+	Start            // start a rollout to the node's release; see [Request]
+	Supersede        // end the active rollout, which targets another release
+	NextStage        // advance the active rollout, which targets the node's release
+)
+
+// A Decision is the result of [Decide].
+type Decision struct {
+	Hold   admission.Hold // zero if the node may turn ready
+	Action Action
+}
+
+func hold(action Action, format string, args ...any) Decision {
+	return Decision{Hold: admission.Hold{Reason: fmt.Sprintf(format, args...)}, Action: action}
+}
+
+func reject(format string, args ...any) Decision {
+	return Decision{Hold: admission.Hold{Reason: fmt.Sprintf(format, args...), Rejected: true}}
+}
+
+// Decide returns whether a node may turn ready and what it should do for its release.
+func Decide(v *View) Decision {
+	t := v.Table
+	release := t.Members[v.Self].Release
+	active, busy := t.Active()
+
+	switch {
+	case busy && rollout.Target(active) == release:
+		return v.follow(active)
+	case v.cold(release):
+		return v.replaceStored(release)
+	case v.failingOver(release):
+		return hold(Wait, "waiting for the shards of a crashed node of release %s to fail over", release)
+	case !contested(t, release) && !rejected(t, release):
+		// After an undo, stay unready while a hook is due. Otherwise the orchestrator could stop the last node of
+		// the undone release before that node has run its after_rollback hook.
+		if last := lastEffective(t); last != nil && last.Undoes != 0 && last.Revision > v.Settled {
+			return Decision{Hold: admission.Hold{Reason: hooks.Busy(t)}}
+		}
+
+		return Decision{}
+	case busy && active.From == release, lingers(t, release):
+		return Decision{}
+	}
+
+	attempt, finalized := lastAttempt(t, release), finalizedSince(t, release)
+
+	switch {
+	case attempt != nil && failed(t, attempt):
+		return rejectFailed(attempt)
+	case v.inService(release):
+		return Decision{}
+	case finalized != nil:
+		return reject("hook after_finalize of rollout %d may have removed what release %s needs; "+
+			"stop this node, or return to the release with: %s",
+			finalized.Revision, release, wayBack(t, release))
+	case attempt == nil && continues(t, release):
+		return readmit(t, release)
+	}
+
+	return v.begin(release, attempt)
+}
+
+// failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to
+// its mirror. Until it has, a crash of the whole release cannot be told from that of one node.
+func (v *View) failingOver(release string) bool {
+	t := v.Table
+	ro, extended := placement.ExtendedTrial(t)
+
+	return extended && ro.To == release && ro.Revision <= v.Settled && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return !t.Live(s.Owner, s.OwnerInc) && s.Mirror.Session != 0
+	})
+}
+
+// readmit decides for a restarted node of a release that is not in service. If the release has lost its shards to
+// its predecessor, readiness would make the orchestrator stop the nodes that saved the state.
+func readmit(t *ownership.Table, release string) Decision {
+	last := lastEffective(t)
+	if last == nil || last.To != release || last.Phase != ownership.Completed || last.Undoes != 0 {
+		return Decision{}
+	}
+
+	if placement.FailedOver(t, last) == 0 || !rollout.CanFallBack(t, last) {
+		return Decision{}
+	}
+
+	return reject("release %s crashed after rollout %d, and its shards failed over to release %s; "+
+		"deploy another release, or retry with: %s",
+		release, last.Revision, last.From, wayBack(t, release))
+}
+
+// cold reports whether a release replaces v.Stored while no other release serves. No shard has to move then, but a
+// rollout must still run the hooks.
+func (v *View) cold(release string) bool {
+	_, busy := v.Table.Active()
+
+	return v.Stored != "" && !busy && !contested(v.Table, release)
+}
+
+// replaceStored decides for a release that was deployed while the service was scaled to zero.
+func (v *View) replaceStored(release string) Decision {
+	t := v.Table
+	attempt := lastAttempt(t, release)
+	finalized := finalizedSince(t, release)
+	last := lastEffective(t)
+
+	switch {
+	case attempt != nil && failed(t, attempt):
+		return rejectFailed(attempt)
+	case last != nil && last.To == release:
+		return Decision{}
+	case finalized != nil:
+		return reject("hook after_finalize of rollout %d may have removed what release %s needs; "+
+			"stop this node, or override with: segue allow-release %s",
+			finalized.Revision, release, release)
+	}
+
+	return v.begin(release, attempt)
+}
+
+func rejectFailed(ro *ownership.Rollout) Decision {
+	return reject("rollout %d to release %s is %s: %s; %s", ro.Revision, rollout.Target(ro), ro.Phase, rollout.Outcome(ro), remedy(ro))
+}
+
+// inService reports whether the release has completed its rollout, or owns shards on another node that is ready.
+// Shards on an unready node prove nothing: a drain may have moved them there just as the node joined.
+func (v *View) inService(release string) bool {
+	t := v.Table
+
+	if last := lastEffective(t); last != nil && last.To == release &&
+		last.Phase == ownership.Completed && rollout.ShareOf(t, release).At > 0 {
+		return true
+	}
+
+	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return s.Owner != v.Self && t.Live(s.Owner, s.OwnerInc) && t.Members[s.Owner].Release == release && !t.Profiles[s.Owner].Unchecked
+	})
+}
+
+func remedy(ro *ownership.Rollout) string {
+	return fmt.Sprintf("deploy another release, retry with: segue rollout retry %d, or override with: segue allow-release %s",
+		ro.Revision, rollout.Target(ro))
+}
+
+// wayBack returns the command by which an operator returns to a replaced release.
+func wayBack(t *ownership.Table, release string) string {
+	if last := lastEffective(t); last != nil && last.From == release {
+		return "segue rollout undo"
+	}
+
+	return "segue rollout start --to " + release
+}
+
+// begin decides for a release that needs a rollout, perhaps after an interrupted attempt.
+func (v *View) begin(release string, attempt *ownership.Rollout) Decision {
+	t, self := v.Table, v.Table.Members[v.Self]
+	active, busy := t.Active()
+	last := lastEffective(t)
+
+	switch {
+	case busy && attempt == nil && firstJoin(t, release) > firstJoin(t, active.To):
+		return hold(Supersede, "waiting for the end of rollout %d to release %s, which this release supersedes",
+			active.Revision, rollout.Target(active))
+	case busy:
+		return hold(Wait, "waiting for the end of rollout %d to release %s; to end it now: segue rollout abort %d",
+			active.Revision, rollout.Target(active), active.Revision)
+	case attempt != nil && !v.redeployed(attempt):
+		return reject("rollout %d to release %s was interrupted: %s; %s", attempt.Revision, release, attempt.Message, remedy(attempt))
+	case attempt == nil && last != nil && last.To != release && uint64(self.Inc) < last.Since && self.Inc < firstJoin(t, last.To):
+		return reject("release %s was deployed after this node joined; stop this node, or restart it to roll out release %s",
+			last.To, release)
+	}
+
+	// Any node of the release could start the rollout, but the rehearsal before it is expensive, so leave both to
+	// the oldest node that is waiting.
+	for _, id := range placement.Eligible(t, placement.OfRelease(release)) {
+		if p := t.Profiles[id]; t.Members[id].Inc < self.Inc && p.Unchecked && p.Rejected == "" {
+			return hold(Wait, "%s", withProgress("node "+t.Members[id].Name+" is preparing the rollout", p.Preparing))
+		}
+	}
+
+	return hold(Start, "preparing the rollout of release %s", release)
+}
+
+func withProgress(reason, progress string) string {
+	if progress == "" {
+		return reason
+	}
+
+	return reason + ": " + progress
+}
+
+// redeployed reports whether this node is a new deployment of a release whose rollout was
+// interrupted, rather than a leftover of the previous one.
+func (v *View) redeployed(attempt *ownership.Rollout) bool {
+	t := v.Table
+
+	if last := lastEffective(t); last != nil && last.Revision > attempt.Revision {
+		return v.Settled >= last.Revision
+	}
+
+	return uint64(t.Members[v.Self].Inc) > attempt.Since && !successorWaits(t, attempt)
+}
+
+// follow decides for a node of the active rollout's target.
+func (v *View) follow(ro *ownership.Rollout) Decision {
+	t := v.Table
+	auto, automatic := rollout.AutomaticOf(ro)
+	stage := fmt.Sprintf("rollout %d is %s at %d%%", ro.Revision, ro.Phase, ro.Stages[ro.Stage])
+
+	switch {
+	case hosts(t, ro.From) == 0 && !contested(t, rollout.Target(ro)) && (v.Stored == "" || !rollout.Rejected(ro)):
+		// There is nothing to compare with or to go back to, and the service needs ready nodes.
+		if automatic && ro.Phase == ownership.Gating {
+			return Decision{Action: NextStage}
+		}
+
+		return Decision{}
+	case ro.Back() || rollout.Rejected(ro):
+		return hold(Wait, "rollout %d is rolling back: %s", ro.Revision, rollout.Outcome(ro))
+	case !automatic && ro.Phase == ownership.Baking:
+		return Decision{} // the operator decides when to stop the old nodes
+	case !automatic || ro.Phase != ownership.Gating:
+		return hold(Wait, "%s", stage)
+	}
+
+	// If release ro.From has no hosts, there is nothing to roll back to. Shards that a third release still owns
+	// then move without waiting for the stage to pass.
+	if ok, why := v.passed(ro, auto); !ok && hosts(t, ro.From) > 0 {
+		return hold(Wait, "%s: %s", stage, why)
+	}
+
+	if ro.Stage+1 < len(ro.Stages) && int(ro.Stages[ro.Stage+1]) > capacity(hosts(t, ro.To), auto.Replicas) {
+		return Decision{} // the orchestrator must add a node first
+	}
+
+	return hold(NextStage, "%s", stage)
+}
+
+// passed reports whether the current stage has passed, and if not, why.
+func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, why string) {
+	j, wait := v.Judgement, time.Duration(auto.StageTime)*time.Millisecond
+
+	switch {
+	case len(ro.Gates) == 0:
+		j = rollout.Judgement{Verdict: gate.Pass}
+	case j.Revision != ro.Revision:
+		j = rollout.Judgement{}
+	}
+
+	// A stage that is not in the policy was added by [stages] to give one more new node its share of the shards.
+	// It ends as soon as the gates pass, without waiting for the stage time.
+	added := ro.Stage > 0 && !slices.Contains(v.Policy.Stages, ro.Stages[ro.Stage])
+
+	switch {
+	case j.Fixes, j.Verdict == gate.Pass && (added || v.InPhase >= wait):
+		return true, ""
+	case j.Verdict != gate.Pass && !idle(&j):
+		return false, cmp.Or(j.Why, "the gates have not been evaluated yet")
+	case min(v.InPhase, v.UnderLeader) >= wait: // wait anew after a leader change, which may reset the gates' counts
+		return true, ""
+	}
+
+	return false, fmt.Sprintf("observing it for %v", wait)
+}
+
+// idle reports whether every gate that has not passed has merely seen too few turns to judge.
+func idle(j *rollout.Judgement) bool {
+	// A leader on Segue 0.1.0 does not set Idle.
+	return j.Idle || (j.Verdict == gate.NoData && len(j.Each) > 0 && !slices.ContainsFunc(j.Each, func(o gate.Opinion) bool {
+		return o.Verdict != gate.Pass && !wiretext.IsTooFewTurns(o.Why)
+	}))
+}

@@ -1,0 +1,194 @@
+package gates
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/dashboard/stats"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/release/resources"
+)
+
+// maxRecords is the number of recent rollouts whose verdicts and plots a node keeps.
+const maxRecords = 8
+
+// Evaluator evaluates gates on one node and copies the result on the others.
+type Evaluator struct {
+	Cluster         *cluster.Cluster
+	Peers           *peer.Client
+	Log             *slog.Logger
+	Turns           func() gate.Turns                 // returns this node's turn statistics
+	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
+	Counters        func() map[string]*paired.Counter // returns each handler's run counts by shard
+	Routes          func() map[string]*paired.Counter // returns each HTTP route's counts, by pattern
+	Meter           *resources.Meter
+	CredentialsFile string // for URL gates; "" for none
+
+	pairing  atomic.Pointer[pairing] // the active rollout's comparison of both releases by shard, or nil
+	declines atomic.Bool             // this node lacks credentials for a gate of the latest rollout
+
+	mu      sync.Mutex // guards records
+	records []*record  // oldest first
+}
+
+// A record is what this node knows about one rollout.
+type record struct {
+	judgement rollout.Judgement
+	series    series
+}
+
+// Run follows rollouts until ctx is done.
+func (ev *Evaluator) Run(ctx context.Context) error {
+	w := watcher{ev: ev, events: ev.Cluster.Follow(0, false, nil), crashes: newCrashLog()}
+
+	for w.wait(ctx) {
+		for _, c := range ev.Routes() {
+			c.Age(interval)
+		}
+
+		ev.Meter.Tick()
+		w.tick(ctx)
+	}
+
+	return nil
+}
+
+// Judgement returns the latest verdict.
+func (ev *Evaluator) Judgement() rollout.Judgement {
+	j, _ := ev.latest()
+
+	return j
+}
+
+// Results returns the latest result of each gate of a rollout.
+func (ev *Evaluator) Results(revision segue.Revision) []admin.Opinion {
+	var list []admin.Opinion
+
+	ev.read(revision, func(r *record) {
+		for _, o := range r.judgement.Each {
+			list = append(list, admin.Opinion{Gate: o.Gate, Verdict: o.Verdict.String(), Why: o.Why})
+		}
+	})
+
+	return list
+}
+
+// Trend returns the measurements of a rollout that this node has seen.
+func (ev *Evaluator) Trend(revision segue.Revision) (t stats.Trend) {
+	ev.read(revision, func(r *record) { t = r.series.trend() })
+
+	return t
+}
+
+// Load returns the statistics of a node since its start, or false if it does not respond.
+func (ev *Evaluator) Load(ctx context.Context, node segue.NodeID) (stats.Load, bool) {
+	r, err := ev.turnsOf(ctx, node, &TurnsRequest{})
+	if err != nil {
+		return stats.Load{}, false
+	}
+
+	return load(&TurnsResponse{}, r), true
+}
+
+func (ev *Evaluator) turnsOf(ctx context.Context, node segue.NodeID, q *TurnsRequest) (*TurnsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	return peer.Ask[TurnsResponse](ctx, ev.Peers, node, peer.MethodTurns, q)
+}
+
+// ServeVerdict returns the latest verdict and totals.
+func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictResponse, error) {
+	r := verdictResponse(ev.latest())
+	r.Declines = ev.declines.Load()
+	r.Resources = true
+
+	return r, nil
+}
+
+// ServeTurns returns this node's statistics since its start.
+func (ev *Evaluator) ServeTurns(_ context.Context, q *TurnsRequest) (*TurnsResponse, error) {
+	turns := ev.Turns()
+	waits, memory := readRuntime()
+	turns.Waits, turns.Handlers = waits, ev.Runs()
+
+	r := turnsResponse(turns, memory)
+	r.Usage = ev.Meter.Read(q.Collect)
+
+	return &r, nil
+}
+
+func (ev *Evaluator) read(revision segue.Revision, f func(*record)) {
+	ev.mu.Lock()
+	defer ev.mu.Unlock()
+
+	for _, r := range ev.records {
+		if r.judgement.Revision == revision {
+			f(r)
+		}
+	}
+}
+
+func (ev *Evaluator) latest() (rollout.Judgement, totals) {
+	ev.mu.Lock()
+	defer ev.mu.Unlock()
+
+	if len(ev.records) == 0 {
+		return rollout.Judgement{}, totals{}
+	}
+
+	r := ev.records[len(ev.records)-1]
+
+	return r.judgement, r.series.last.totals
+}
+
+func (ev *Evaluator) store(j rollout.Judgement, sum totals) {
+	ev.mu.Lock()
+	defer ev.mu.Unlock()
+
+	if n := len(ev.records); n == 0 || ev.records[n-1].judgement.Revision != j.Revision {
+		ev.records = append(slices.Delete(ev.records, 0, max(n+1-maxRecords, 0)), &record{})
+	}
+
+	r := ev.records[len(ev.records)-1]
+	r.judgement = j
+	r.series.add(sample{sum, time.Now()})
+}
+
+// view returns the latest rollout, with revision 0 if there is none, and the members, oldest first.
+func (ev *Evaluator) view() (ro ownership.Rollout, members []member) {
+	ev.Cluster.Table(func(t *ownership.Table) {
+		owners := map[segue.NodeID]bool{}
+
+		if n := len(t.Rollouts); n > 0 {
+			ro = t.Rollouts[n-1]
+		}
+
+		if _, active := t.Active(); active {
+			for i := range t.Shards {
+				owners[t.Shards[i].Owner] = true
+			}
+		}
+
+		for id, m := range t.Members {
+			if !m.Fenced {
+				members = append(members, member{m, owners[id]})
+			}
+		}
+	})
+	slices.SortFunc(members, func(a, b member) int { return cmp.Compare(a.Inc, b.Inc) })
+
+	return ro, members
+}

@@ -1,0 +1,108 @@
+package gates
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/release/resources"
+)
+
+// TurnsRequest asks a node for its turn statistics.
+type TurnsRequest struct {
+	Collect bool `msgpack:"c,omitempty"` // see [resources.Meter.Read]
+}
+
+// TurnsResponse is the [gate.Turns] of a node since its start, or of a release during a rollout.
+type TurnsResponse struct {
+	Took   []uint64 `msgpack:"t"`
+	Failed uint64   `msgpack:"f"`
+	Waits  []uint64 `msgpack:"w,omitempty"`
+	Memory uint64   `msgpack:"m,omitempty"` // bytes in use now, per node; 0 if unknown
+
+	// Segue 0.2.0 sends neither FailedTimers nor Handlers.
+	FailedTimers uint64                 `msgpack:"e,omitempty"`
+	Handlers     map[string]handlerRuns `msgpack:"h,omitempty"`
+
+	Usage *resources.Reading `msgpack:"u,omitempty"` // of a node; nil up to Segue 0.4.0
+}
+
+type handlerRuns struct {
+	Succeeded uint64 `msgpack:"s"`
+	Failed    uint64 `msgpack:"f,omitempty"`
+	Sample    string `msgpack:"e,omitempty"`
+}
+
+func turnsResponse(t gate.Turns, memory uint64) TurnsResponse {
+	r := TurnsResponse{
+		Took: t.Took, Failed: t.Failed, Waits: t.Waits, Memory: memory,
+		FailedTimers: t.FailedTimers, Handlers: make(map[string]handlerRuns, len(t.Handlers)),
+	}
+	for name, runs := range t.Handlers {
+		r.Handlers[name] = handlerRuns(runs)
+	}
+
+	return r
+}
+
+func (r *TurnsResponse) turns() gate.Turns {
+	t := gate.Turns{
+		Took: r.Took, Failed: r.Failed, Waits: r.Waits,
+		FailedTimers: r.FailedTimers, Handlers: make(map[string]gate.Runs, len(r.Handlers)),
+	}
+	for name, runs := range r.Handlers {
+		t.Handlers[name] = gate.Runs(runs)
+	}
+
+	return t
+}
+
+// totals are the measurements of a rollout so far. Their slices and maps are never modified.
+type totals struct {
+	ElapsedMS int64         `msgpack:"e"` // time covered by samples
+	Step      string        `msgpack:"s"` // the stage at the last sample, such as "50%" or "bake"
+	Old       TurnsResponse `msgpack:"o"`
+	New       TurnsResponse `msgpack:"n"`
+	Overview  *overview     `msgpack:"v,omitempty"`
+}
+
+// VerdictRequest asks a node for the latest verdict of the gates.
+type VerdictRequest struct{}
+
+// VerdictResponse is a [rollout.Judgement] with the measurements behind it.
+type VerdictResponse struct {
+	Revision segue.Revision `msgpack:"r"`
+	Verdict  gate.Verdict   `msgpack:"v"`
+	Why      string         `msgpack:"w"`
+	Each     []gateResult   `msgpack:"e"`
+	Idle     bool           `msgpack:"i,omitempty"`
+	Fixes    bool           `msgpack:"f,omitempty"`
+	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials for a gate's URL, so another node must evaluate
+	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
+
+	Resources bool `msgpack:"u,omitempty"` // the node knows the resources gate
+}
+
+type gateResult struct {
+	Gate    string       `msgpack:"g"`
+	Verdict gate.Verdict `msgpack:"v"`
+	Why     string       `msgpack:"w"`
+}
+
+func verdictResponse(j rollout.Judgement, sum totals) *VerdictResponse {
+	r := &VerdictResponse{Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Fixes: j.Fixes, Totals: &sum}
+	for _, o := range j.Each {
+		r.Each = append(r.Each, gateResult{Gate: codec.Clip(o.Gate), Verdict: o.Verdict, Why: codec.Clip(o.Why)})
+	}
+
+	return r
+}
+
+func (r *VerdictResponse) judgement() rollout.Judgement {
+	j := rollout.Judgement{Revision: r.Revision, Verdict: r.Verdict, Why: r.Why, Idle: r.Idle, Fixes: r.Fixes}
+	for _, o := range r.Each {
+		j.Each = append(j.Each, gate.Opinion(o))
+	}
+
+	return j
+}

@@ -1,0 +1,75 @@
+package gates
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
+)
+
+func TestRunsMessages(t *testing.T) {
+	t.Parallel()
+
+	wiretest.Message(t, "runs_request", &RunsRequest{Span: baselineOfRollout, Revision: 2, After: "a.b"})
+	wiretest.Message(t, "runs", &RunsResponse{More: true, Handlers: []packedRuns{
+		{Name: "a.c", Shards: paired.Shards{nil, {300, 1, 2, 3}}.Pack(), Failure: "f", Rejection: "r"},
+	}})
+}
+
+func noRoutes() map[string]*paired.Counter { return nil }
+
+func TestRunsArePaged(t *testing.T) {
+	t.Parallel()
+
+	counter, counters := paired.NewCounter(), map[string]*paired.Counter{}
+	counter.Succeed(ownership.MaxShards - 1)
+
+	for i := range 80 {
+		counters[fmt.Sprint(i)] = counter
+	}
+
+	ev, pages := &Evaluator{Counters: func() map[string]*paired.Counter { return counters }, Routes: noRoutes}, 0
+	ask := runsSource(func(ctx context.Context, _ segue.NodeID, q *RunsRequest) (*RunsResponse, error) {
+		pages++
+
+		return ev.ServeRuns(ctx, q)
+	})
+
+	got, err := ask.read(t.Context(), segue.NodeID{}, RunsRequest{Span: sinceStart})
+	if err != nil || len(got) != len(counters) || pages != 3 {
+		t.Errorf("read %d handlers in %d pages: %v", len(got), pages, err)
+	}
+}
+
+func TestTotalsAreComparedBesideAnOlderSegue(t *testing.T) {
+	t.Parallel()
+
+	ro := &ownership.Rollout{From: "old", To: "new", Gates: []string{"errors"}}
+	members := []member{
+		{Member: ownership.Member{Node: segue.NodeID{1}, Inc: 1, Release: ro.From}},
+		{Member: ownership.Member{Node: segue.NodeID{2}, Inc: 2, Release: ro.To}},
+	}
+
+	for _, older := range members {
+		e := newEvaluation(ro, nil)
+		e.pairing = newPairing(1, func(_ context.Context, node segue.NodeID, _ *RunsRequest) (*RunsResponse, error) {
+			if node == older.Node {
+				return nil, segue.ErrUnsupported
+			}
+
+			return &RunsResponse{Handlers: []packedRuns{{Name: "a.b"}}}, nil
+		})
+		e.pairing.sample(t.Context(), ro, members)
+
+		o := &gate.Observation{Old: gate.Turns{Took: []uint64{1000}}, New: gate.Turns{Took: []uint64{200}, Failed: 100}}
+		if got := e.evaluate(t.Context(), ro, o, ""); !strings.Contains(got.Why, "50.00% of 200 turns failed") {
+			t.Errorf("with an older Segue in the %s release: %+v", older.Release, got)
+		}
+	}
+}

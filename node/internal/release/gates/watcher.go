@@ -1,0 +1,291 @@
+package gates
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/release/resources"
+)
+
+const (
+	interval    = time.Second     // between evaluations
+	peerTimeout = 3 * time.Second // for a member's statistics or verdict
+)
+
+// A watcher is the state of [Evaluator.Run].
+type watcher struct {
+	ev      *Evaluator
+	events  *cluster.Follower
+	crashes *crashLog
+	current *watched // nil before the first rollout
+}
+
+// watched is the state for one rollout.
+type watched struct {
+	judgement   rollout.Judgement
+	totals      totals
+	observation gate.Observation
+	evaluation  *evaluation
+	sampler     sampler
+	unfit       map[segue.Incarnation]bool // members whose Segue lacks a gate, or that lack the credentials for a gate's URL
+	ended       bool
+
+	updated   int64     // time of the rollout's last change of phase or stage, in Unix milliseconds
+	updatedAt time.Time // when this node saw that change
+	copied    int64     // the value of updated when followPairing last succeeded
+}
+
+// wait returns after one interval, and reports false if ctx is done. It returns at once when a rollout starts,
+// because turns count only from the first sample on. It also does when a rollback begins, so that this node's
+// status shows the failed gate without delay.
+func (w *watcher) wait(ctx context.Context) bool {
+	waiting, cancel := context.WithTimeout(ctx, interval)
+	defer cancel()
+
+	for waiting.Err() == nil {
+		events, _ := w.events.Next(waiting)
+		for i := range events {
+			w.crashes.apply(&events[i])
+			if events[i].Type == history.RolloutStarted || (events[i].Type == history.RolloutPhase && w.rollingBack()) {
+				cancel()
+			}
+		}
+	}
+
+	return ctx.Err() == nil
+}
+
+func (w *watcher) rollingBack() bool {
+	ro, _ := w.ev.view()
+
+	return ro.Back() || ro.Phase == ownership.RolledBack
+}
+
+func (w *watcher) tick(ctx context.Context) {
+	ro, members := w.ev.view()
+	w.crashes.seed(members)
+
+	if w.current == nil || w.current.judgement.Revision != ro.Revision {
+		if ro.Revision == 0 {
+			return
+		}
+
+		w.begin(&ro)
+	}
+
+	c := w.current
+	leader, _, led := w.ev.Cluster.Leader()
+
+	if c.ended || !led {
+		return
+	}
+
+	c.ended = ro.Phase.Ended()
+	if c.updated != ro.Updated {
+		c.updated, c.updatedAt = ro.Updated, time.Now()
+	}
+
+	if c.ended {
+		w.setPairing(nil) // frees the per-shard counts; this last tick only fetches the final verdict
+	}
+
+	switch {
+	case w.copyVerdict(ctx, &ro, leader, members):
+		c.sampler = sampler{}
+	case !c.ended:
+		w.evaluate(ctx, &ro, members)
+
+		if leader != w.ev.Cluster.ID() {
+			w.advance(ctx)
+		}
+	}
+}
+
+func (w *watcher) begin(ro *ownership.Rollout) {
+	w.current = &watched{
+		judgement: rollout.Judgement{Revision: ro.Revision}, unfit: map[segue.Incarnation]bool{},
+		evaluation: newEvaluation(ro, w.ev.prober()),
+	}
+	w.ev.declines.Store(slices.ContainsFunc(w.current.evaluation.gates, w.ev.prober().lacksCredentials))
+	w.ev.store(w.current.judgement, totals{})
+
+	if slices.ContainsFunc(w.current.evaluation.gates, gate.Gate.CountsTurns) {
+		w.setPairing(newPairing(ro.Revision, w.ev.askRuns))
+	} else {
+		w.setPairing(nil)
+	}
+}
+
+func (w *watcher) setPairing(p *pairing) {
+	w.current.evaluation.pairing = p
+	w.ev.pairing.Store(p)
+}
+
+// followPairing copies the baseline, the old release's runs by shard, from the evaluating node after each change
+// of phase or stage.
+func (w *watcher) followPairing(ctx context.Context, evaluator segue.NodeID) {
+	c := w.current
+
+	p := c.evaluation.pairing
+	if p == nil {
+		return
+	}
+
+	// Forget the last readings. If this node evaluates again, it would otherwise count all runs since then as one
+	// sample.
+	clear(p.last)
+
+	if c.copied != c.updated && p.copyBaseline(ctx, evaluator) {
+		c.copied = c.updated
+	}
+}
+
+func (w *watcher) readEvents(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel() // do not wait for more
+
+	for events, _ := w.events.Next(ctx); len(events) > 0; events, _ = w.events.Next(ctx) {
+		for i := range events {
+			w.crashes.apply(&events[i])
+		}
+	}
+}
+
+// copyVerdict fetches the results of the evaluating node. It reports false if this node must evaluate.
+func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader segue.NodeID, members []member) bool {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	c := w.current
+
+	i := slices.IndexFunc(members, func(m member) bool { return m.Node == leader })
+	if i < 0 {
+		return true
+	}
+
+	for _, m := range append([]member{members[i]}, members...) {
+		switch self := m.Node == w.ev.Cluster.ID(); {
+		case self && !w.ev.declines.Load():
+			return false
+		case self, c.unfit[m.Inc]:
+			continue
+		}
+
+		r, err := peer.Ask[VerdictResponse](ctx, w.ev.Peers, m.Node, peer.MethodGates, &VerdictRequest{})
+
+		switch {
+		case err != nil && rollout.Judged(ro) && len(ro.Gates) > 0: // an outdated pass must not start the next stage
+			c.judgement = rollout.Judgement{Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding"}
+		case err != nil:
+		case r.Totals == nil, r.Declines && r.Revision == ro.Revision, !r.Resources && c.evaluation.judgesResources():
+			c.unfit[m.Inc] = true
+
+			continue
+		case r.Revision == ro.Revision:
+			c.judgement, c.totals = r.judgement(), *r.Totals
+			c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
+			w.followPairing(ctx, m.Node)
+
+			if o := c.totals.Overview; o != nil {
+				c.evaluation.usage = resources.Monitor{Summary: o.Usage}
+			}
+		}
+
+		w.ev.store(c.judgement, c.totals)
+
+		return true
+	}
+
+	return leader != w.ev.Cluster.ID() // no node has credentials for all gate URLs, so the leader evaluates the gates that it can
+}
+
+// evaluate samples the members and runs the gates. After the bake and during a rollback it keeps the last verdict.
+func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members []member) {
+	c := w.current
+	members = slices.DeleteFunc(members, func(m member) bool { return !m.Hosting })
+
+	var sampling sync.WaitGroup
+
+	if p := c.evaluation.pairing; p != nil && ro.Phase <= ownership.Baking {
+		sampling.Go(func() { p.sample(ctx, ro, members) })
+	}
+
+	request := &TurnsRequest{Collect: ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()}
+
+	// The reading of a member that fails to answer is nil.
+	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) {
+		return w.ev.turnsOf(ctx, m.Node, request)
+	})
+
+	sampling.Wait()
+
+	c.totals = c.sampler.add(c.totals, ro, members, readings, time.Now())
+	c.totals.Step = stepOf(ro)
+	c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
+
+	if runs := c.sampler.history(ro.From, members); len(runs) > 0 {
+		c.observation.History = runs
+	} else if c.observation.History == nil { // the old nodes left before this node took over
+		c.observation.History = c.observation.Old.Handlers
+	}
+
+	if ro.Phase <= ownership.Baking {
+		c.evaluation.sampleUsage(ro, members, readings, time.Duration(c.totals.ElapsedMS)*time.Millisecond)
+		c.totals.Overview = c.evaluation.overview()
+	}
+
+	if len(ro.Gates) > 0 && ro.Phase <= ownership.Baking {
+		silent := ""
+
+		for i, m := range members {
+			if readings[i] == nil && m.owner && m.Release == ro.To {
+				silent = m.Name
+			}
+		}
+
+		w.readEvents(ctx)
+		c.observation.OldCrashes, c.observation.NewCrashes = w.crashes.count(ro.From, ro.Since), w.crashes.count(ro.To, ro.Since)
+
+		j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
+		if j.Verdict != c.judgement.Verdict {
+			w.ev.Log.InfoContext(ctx, "gate verdict changed", "rollout", ro.Revision, "verdict", j.Verdict.String(), "reason", j.Why)
+		}
+
+		c.judgement = j
+	}
+
+	w.ev.store(c.judgement, c.totals)
+}
+
+// advance proposes the commands that follow from the verdict, in place of a leader that cannot evaluate the gates.
+// A leader on Segue 0.1.0 would never act on this verdict: it does not fetch it, and can itself neither count
+// crashes nor decrypt credentials.
+func (w *watcher) advance(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	c := w.current
+
+	var cmds []ownership.Command
+
+	w.ev.Cluster.Table(func(t *ownership.Table) {
+		if ro, ok := t.Active(); ok && ro.Updated == c.updated {
+			cmds = rollout.Judge(t, c.judgement, c.updated+time.Since(c.updatedAt).Milliseconds())
+		}
+	})
+
+	for _, cmd := range cmds {
+		if _, err := w.ev.Cluster.Propose(ctx, cmd); err != nil {
+			w.ev.Log.DebugContext(ctx, "failed to propose the gate verdict; will retry", "err", err)
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package preflight
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/release/answers"
+)
+
+// Two releases' outcomes of a trial may differ by noise, such as random numbers, map order or the clock, so a
+// trial that differs is repeated. The difference counts if the new release shows it again in at least half of
+// newRepetitions runs, and the old release in none of oldRepetitions. Between equal releases, a random difference
+// passes both tests less than once in 10^8 trials, whatever its probability. See docs/internals/answers.md#noise.
+const (
+	newRepetitions = 8
+	oldRepetitions = 200
+	// The time that one request to an owner may spend on repetitions beyond newRepetitions.
+	repetitionTime = 5 * time.Second
+	// The wait before the last repetition of a field that differs for the first time. It exposes a field that
+	// holds the time in whole seconds, which may be equal in all quick runs on one machine and still differ
+	// between two machines.
+	clockPause = 1100 * time.Millisecond
+)
+
+// A candidate is a difference that may yet turn out to be noise.
+type candidate struct {
+	answers.Diff
+
+	misses int // repetitions in the new release that did not show the difference
+}
+
+// removeNoise repeats the trials that differ, with other random numbers. It takes a few at a time,
+// because a field that has differed often enough needs no more repetitions.
+func (c *comparer) removeNoise(ctx context.Context, list []*comparedTrial) error {
+	const atOnce = 16
+
+	for some := range slices.Chunk(c.where(list, func(*answers.Finding) bool { return true }), atOnce) {
+		for _, t := range some {
+			t.discount(func(d *candidate) bool { return c.known.Finding(t.handler.name, d.NoiseField()).Clock })
+		}
+
+		if err := c.repeatBoth(ctx, some); err != nil {
+			return err
+		}
+
+		if err := c.confirm(ctx, some); err != nil {
+			return err
+		}
+	}
+
+	return c.removeClocks(ctx, list)
+}
+
+func (c *comparer) repeatBoth(ctx context.Context, list []*comparedTrial) error {
+	doubtful := func(f *answers.Finding) bool { return !f.Established(c.confirmed[fieldOf{f.Handler, f.Field}]) }
+
+	for range newRepetitions {
+		for _, t := range c.where(list, doubtful) {
+			if _, err := c.repeatHere(ctx, t); err != nil {
+				return err
+			}
+		}
+
+		list = c.where(list, doubtful)
+
+		outcomes, err := c.runThere(ctx, list)
+		if err != nil {
+			return err
+		}
+
+		for i, t := range list {
+			t.repeated(&outcomes[i])
+		}
+	}
+
+	return nil
+}
+
+// repeated compares a further outcome of the new release, and discounts the differences that rarely recur.
+func (t *comparedTrial) repeated(o *answers.Outcome) {
+	if o.Skipped != "" || o.Error != t.here.Error {
+		return
+	}
+
+	again := t.compare(o)
+	for _, d := range t.differs {
+		if !d.In(again) {
+			d.misses++
+		}
+	}
+
+	t.discount(func(d *candidate) bool { return d.misses > newRepetitions/2 })
+}
+
+// fieldOf names a field of a handler.
+type fieldOf struct{ handler, field string }
+
+// confirm repeats trials in the old release, up to oldRepetitions times. Once a difference in a field has survived
+// those repetitions, further differences in that field skip them.
+func (c *comparer) confirm(ctx context.Context, list []*comparedTrial) error {
+	first := func(f *answers.Finding) bool { return f.Differs+c.confirmed[fieldOf{f.Handler, f.Field}] == 0 }
+
+	for _, t := range list {
+		for n := newRepetitions; n < oldRepetitions && c.repeating < repetitionTime && c.doubts(t, first); n++ {
+			began := time.Now()
+
+			if _, err := c.repeatHere(ctx, t); err != nil {
+				return err
+			}
+
+			c.repeating += time.Since(began)
+		}
+
+		for _, d := range t.differs {
+			c.confirmed[fieldOf{t.handler.name, d.Field}]++
+		}
+	}
+
+	return nil
+}
+
+func (c *comparer) removeClocks(ctx context.Context, list []*comparedTrial) error {
+	clear(c.confirmed) // [comparer.count] is about to add these differences to the tally
+
+	list = c.where(list, func(f *answers.Finding) bool { return f.Differs == 0 })
+	if len(list) > 0 && !clock.Pause(ctx, clockPause) {
+		return context.Cause(ctx)
+	}
+
+	for _, t := range list {
+		noisy, err := c.repeatHere(ctx, t)
+		if err != nil {
+			return err
+		}
+
+		for _, d := range noisy {
+			c.add(t, d, answers.Finding{Field: d.NoiseField(), Clock: true})
+		}
+	}
+
+	return nil
+}
+
+// doubts reports whether a trial differs in a field for which doubt returns true.
+func (c *comparer) doubts(t *comparedTrial, doubt func(*answers.Finding) bool) bool {
+	return slices.ContainsFunc(t.differs, func(d *candidate) bool { return doubt(c.known.Finding(t.handler.name, d.Field)) })
+}
+
+// where returns the trials for which [comparer.doubts] is true.
+func (c *comparer) where(list []*comparedTrial, doubt func(*answers.Finding) bool) []*comparedTrial {
+	return slices.DeleteFunc(slices.Clone(list), func(t *comparedTrial) bool { return !c.doubts(t, doubt) })
+}
+
+// repeatHere runs a trial again in this release. It discounts and returns the differences in those fields that
+// also vary between this run and the first.
+func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.Diff, error) {
+	t.Seed = rand.Uint64()
+
+	o, err := c.runHere(ctx, t)
+	if err != nil || o.Skipped != "" {
+		return nil, err
+	}
+
+	varies := t.compare(&o)
+
+	return t.discount(func(d *candidate) bool { return d.In(varies) }), nil
+}
+
+// discount reclassifies as noise the differences for which noise returns true, and returns them.
+func (t *comparedTrial) discount(noise func(*candidate) bool) []answers.Diff {
+	before := len(t.noisy)
+
+	t.differs = slices.DeleteFunc(t.differs, func(d *candidate) bool {
+		is := noise(d)
+		if is {
+			t.noisy = append(t.noisy, d.Diff)
+		}
+
+		return is
+	})
+
+	return t.noisy[before:]
+}

@@ -1,0 +1,166 @@
+package traffic_test
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/node/internal/release/traffic"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// A pair is a server of the old release and a receiver of the new one, on real sockets. Both have the same handler, and
+// name their release in a header.
+type pair struct {
+	*httptest.Server
+
+	tb testing.TB
+
+	mu      sync.Mutex
+	percent int
+	changed chan struct{}
+	links   []net.Conn
+}
+
+func newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.Server)) *pair {
+	tb.Helper()
+
+	release := func(name string) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Release", name)
+
+			if r.URL.Path != "/release" {
+				handler(w, r)
+			}
+		})
+	}
+
+	p := &pair{Server: httptest.NewUnstartedServer(release("old")), tb: tb, changed: make(chan struct{})}
+	if configure != nil {
+		configure(p.Server)
+	}
+
+	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }}
+	receiver.Open(tb.Context(), tb.Context(), &http.Server{
+		Handler: release("new"), ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout,
+		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+	})
+
+	ln, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", "127.0.0.1:0")
+	fleettest.Must(tb, err)
+	tb.Cleanup(func() { ln.Close() })
+
+	go func() {
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			p.mu.Lock()
+			p.links = append(p.links, conn)
+			p.mu.Unlock()
+
+			go receiver.Serve(tb.Context(), conn, segue.NodeID{})
+		}
+	}()
+
+	splitter, _ := traffic.NewSplitter(tb.Context(), p.Config, traffic.Config{
+		Split: p.split, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
+		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
+		},
+	})
+
+	// As a server does that is stopping, or has reached its limit of connections.
+	inner := p.Config.Handler
+	p.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/last" {
+			w.Header().Set("Connection", "close")
+		}
+
+		inner.ServeHTTP(w, r)
+	})
+
+	go splitter.Run(tb.Context())
+
+	p.StartTLS()
+	tb.Cleanup(p.Close)
+
+	return p
+}
+
+func (p *pair) split() (split traffic.Split, changed <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return traffic.Split{Percent: p.percent, Peers: []traffic.Peer{{Inc: 1}}}, p.changed
+}
+
+// passAll returns once the new release serves every client.
+func (p *pair) passAll() *pair {
+	p.tb.Helper()
+	p.mu.Lock()
+	close(p.changed)
+	p.percent, p.changed = 100, nil
+	p.mu.Unlock()
+
+	fleettest.Eventually(p.tb, "requests are passed", func() error {
+		if p.send(http.MethodGet, "/release", "", nil).release != "new" {
+			return segue.ErrRetry
+		}
+
+		return nil
+	})
+
+	return p
+}
+
+func (p *pair) cutLinks() (n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	for _, conn := range p.links {
+		conn.Close()
+	}
+
+	return len(p.links)
+}
+
+type answer struct {
+	status                 int
+	release, body, trailer string
+}
+
+func (p *pair) open(method, path, body string, header http.Header) *http.Response {
+	p.tb.Helper()
+
+	r, err := http.NewRequestWithContext(fleettest.Context(p.tb, fleettest.Timeout), method, p.URL+path, strings.NewReader(body))
+	fleettest.Must(p.tb, err)
+
+	r.Host, r.Header = "rooms.example", header
+
+	resp, err := p.Client().Do(r)
+	fleettest.Must(p.tb, err)
+
+	return resp
+}
+
+func (p *pair) send(method, path, body string, header http.Header) answer {
+	p.tb.Helper()
+
+	resp := p.open(method, path, body, header)
+	defer resp.Body.Close()
+
+	text, err := io.ReadAll(resp.Body)
+	fleettest.Must(p.tb, err)
+
+	return answer{status: resp.StatusCode, release: resp.Header.Get("Release"), body: string(text), trailer: resp.Trailer.Get("Sum")}
+}

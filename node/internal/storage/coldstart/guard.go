@@ -1,0 +1,208 @@
+package coldstart
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/membership"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/node/internal/core/admission"
+	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/storage/durable"
+)
+
+const (
+	pollInterval  = 100 * time.Millisecond
+	retryInterval = time.Second
+)
+
+// Config holds the dependencies of a [Guard].
+type Config struct {
+	Release   string
+	Cluster   *cluster.Cluster
+	Manifest  []byte                // the encoded schemas of this build
+	Kinds     map[string]*kind.Kind // by name, without aliases
+	Images    *image.Codec
+	Lifecycle *lifecycle.State
+	Admission *admission.Gate
+	Store     *durable.Writer // nil without durability
+	Log       *slog.Logger
+}
+
+// A Guard keeps a node from loading the stored state of another build until the node has been checked, and records
+// which build is in service. A build is a release name with a digest of its schemas.
+type Guard struct {
+	Config
+
+	own      notes.BuildID
+	previous atomic.Pointer[notes.BuildID] // the build that last served the state, if it differs from own
+	lifted   chan struct{}
+	lift     func() // closes lifted, once
+}
+
+// New returns a guard that is not lifted yet.
+func New(cfg Config) *Guard {
+	g := &Guard{Config: cfg}
+	digest := sha256.Sum256(g.Manifest)
+	g.own = notes.NewBuildID([8]byte(digest[:8]), g.Release)
+	g.lifted = make(chan struct{})
+	g.lift = sync.OnceFunc(func() { close(g.lifted) })
+
+	return g
+}
+
+// Lifted is closed once the node may load processes from its store.
+func (g *Guard) Lifted() <-chan struct{} { return g.lifted }
+
+func (g *Guard) holds() bool {
+	select {
+	case <-g.lifted:
+		return false
+	default:
+		return true
+	}
+}
+
+// Previous returns the other release that last served the state, or "" once the guard is lifted.
+func (g *Guard) Previous() string {
+	if p := g.previous.Load(); p != nil && p.Release() != g.Release && g.holds() {
+		return p.Release()
+	}
+
+	return ""
+}
+
+// Identify finds the build that last served the state. It lifts the guard unless that build differs from this
+// node's, no rollout is active, and no running release can hand the state over.
+func (g *Guard) Identify(ctx context.Context) error {
+	if !g.holds() || g.previous.Load() != nil {
+		return nil
+	}
+
+	var rolling bool
+
+	g.Cluster.Table(func(t *ownership.Table) { _, rolling = t.Active() })
+
+	previous := notes.Build.Current(g.Cluster).Value
+	if previous == "" && !rolling && !g.attended("") && g.Store != nil {
+		stored, err := g.Store.Build(ctx)
+		if err != nil {
+			return err
+		}
+
+		previous = notes.BuildID(stored)
+	}
+
+	if previous == "" || previous == g.own || rolling || g.attended(previous) {
+		g.lift()
+
+		return nil
+	}
+
+	g.previous.Store(&previous)
+	g.Log.InfoContext(ctx, "the stored state was last served by another build", "release", previous.Release())
+
+	return nil
+}
+
+// Check returns why this release cannot read the stored state of another build, "" if it can.
+func (g *Guard) Check(ctx context.Context) (reason string, err error) {
+	if err := g.Identify(ctx); err != nil || !g.holds() || g.Store == nil {
+		return "", err
+	}
+
+	return g.sample(ctx)
+}
+
+// attended reports whether another release is running that can be compared with, and hand over to,
+// this one: the previous release, or one that serves shards.
+func (g *Guard) attended(previous notes.BuildID) bool {
+	profiles := g.Cluster.Restricted()
+
+	return slices.ContainsFunc(g.Cluster.Members(), func(m membership.Member) bool {
+		running := m.Hosting && !m.Fenced && (m.Gossip == gossip.StatusAlive || m.Gossip == gossip.StatusLeaving)
+
+		return running && m.Release != g.Release && (m.Release == previous.Release() || (m.Shards > 0 && !profiles[m.Node].Unproven()))
+	})
+}
+
+// Run lifts the guard when it is no longer needed. It then records this build whenever its release
+// comes to own all shards, until ctx is done.
+func (g *Guard) Run(ctx context.Context) {
+	if g.Lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	for g.Admission.Err() != nil {
+		if p := g.previous.Load(); p != nil && g.holds() && (g.rollsOut() || g.attended(*p)) {
+			g.lift()
+		}
+
+		if !clock.Pause(ctx, pollInterval) {
+			return
+		}
+	}
+
+	g.lift()
+
+	for g.Cluster.Until(ctx, g.inService) == nil {
+		if err := g.record(ctx); err != nil {
+			g.Log.DebugContext(ctx, "failed to record the build in service; will retry", "err", err)
+			clock.Pause(ctx, retryInterval)
+		} else if g.Cluster.Until(ctx, g.othersOwn) != nil {
+			return
+		}
+
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// rollsOut reports whether a rollout to this release has started, which implies that any before_move hook has
+// succeeded.
+func (g *Guard) rollsOut() (started bool) {
+	g.Cluster.Table(func(t *ownership.Table) {
+		ro, active := t.Active()
+		started = active && ro.To == g.Release && !ro.Back()
+	})
+
+	return started
+}
+
+func (g *Guard) inService(t *ownership.Table) bool {
+	_, rolling := t.Active()
+
+	return !rolling && !g.othersOwn(t) && rollout.ShareOf(t, g.Release).At > 0
+}
+
+func (g *Guard) othersOwn(t *ownership.Table) bool {
+	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return cmp.Or(t.Members[s.Owner].Release, g.Release) != g.Release
+	})
+}
+
+// record writes this build to the store and to the note.
+func (g *Guard) record(ctx context.Context) error {
+	if g.Store != nil {
+		if err := g.Store.SetBuild(ctx, string(g.own)); err != nil {
+			return fmt.Errorf("store: %w", err)
+		}
+	}
+
+	return notes.Build.Set(ctx, g.Cluster, g.own)
+}

@@ -1,0 +1,205 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/storage/retain"
+	"github.com/segue-cluster/segue/store"
+)
+
+// maxRetainedPerSweep limits the leftovers that one sweep may have to copy, because other writes wait meanwhile.
+const maxRetainedPerSweep = 8
+
+// clears reports whether a job deletes the stored copy of a shard or of a quarantined process.
+func (w *Writer) clears(j *job) bool {
+	if j.Op == handoff.WriteLoad {
+		return !j.Reload && (j.outdated != segue.Token{} || !w.current(&j.Write))
+	}
+
+	return j.Op == handoff.WriteClear || j.Discards
+}
+
+// prove gives a proof to each job that deletes a copy. If there is none, it retains the copy first.
+func (w *Writer) prove(ctx context.Context, group []job) (err error) {
+	for i := 0; i < len(group) && err == nil; i++ {
+		if j := &group[i]; !j.Proof.Valid() && w.clears(j) {
+			j.Proof, err = w.proofFor(ctx, j)
+		}
+	}
+
+	return err
+}
+
+func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
+	if w.shared() { // it is cleared only of shards that a later owner has served without it
+		return disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: true}}), nil
+	}
+
+	var e disposal.Evidence
+
+	held, err := w.describe(ctx, j)
+	if err != nil {
+		return disposal.Proof{}, err
+	}
+
+	e.Copy = held
+
+	at, _ := w.lastWrite(ctx, j.Home) // without it, the other evidence decides
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		e.Successor = retain.Logged(t, j.Home)
+		e.Successor.Older = retain.Ahead(t, j.Home, held, at)
+	})
+
+	// A load makes this node the owner, without a successor. Only an operator can then give the copy up.
+	e.Successor.Admitted = e.Successor.Admitted && (j.Op != handoff.WriteLoad || e.Successor.Lacks(held))
+
+	if proof := disposal.Judge(e); proof.Valid() {
+		return proof, nil
+	}
+
+	shards := []backupfile.RetainedShard{{Shard: j.Home, Since: held.Since, Durable: held.Durable, Position: at, Ahead: e.Successor.Older}}
+
+	var saved retain.Saved
+
+	if !j.exported { // a second file would lack the same processes
+		export := func(add retain.Sink) error { return w.export(ctx, j, at, add) }
+		saved, err = w.Retainer.Save(retain.Store, w.Cluster.Inc(), shards, export)
+		j.exported = err == nil
+	}
+
+	if err == nil && !saved.Proof.Valid() {
+		err = store.ErrDamaged
+	}
+
+	if err != nil {
+		if j.blocked == 0 {
+			w.Cluster.Table(func(t *ownership.Table) { j.blocked = t.Index })
+		}
+
+		err = fmt.Errorf("failed to retain shard %d before its deletion; free disk space, or accept its losses: %w", j.Home, err)
+	}
+
+	return saved.Proof, err
+}
+
+// describe returns what the embedded store knows about the copy that a job deletes.
+func (w *Writer) describe(ctx context.Context, j *job) (disposal.Copy, error) {
+	prefix := []byte(processPrefix)
+	if j.Process != (segue.Address{}) {
+		prefix = headKey(j.Process)
+	}
+
+	page, err := boundedReader{w.Store}.Scan(ctx, j.Home, store.Query{Prefix: prefix, Limit: 1, KeysOnly: true})
+	if err == nil && len(page.Records) == 0 {
+		return disposal.Copy{Empty: true}, nil
+	}
+
+	marker, _, err := w.marker(ctx, j.Home)
+
+	return disposal.Copy{Durable: marker == handoff.MarkerComplete, Since: w.currentAt(ctx, j.Home), Listed: j.blocked}, err
+}
+
+// currentAt returns the last Raft index at which a stored shard is known to have been current. It is 0 if the store
+// does not say, and every loss then concerns the copy.
+func (w *Writer) currentAt(ctx context.Context, home segue.ShardID) uint64 {
+	auditor, _, _ := w.lookup(ctx, home, auditorKey)
+	since := uint64(w.decodeAuditor(auditor))
+
+	value, _, _ := w.lookup(ctx, home, coverageKey)
+	if n := len(w.signature()); len(value) > n && w.decodeAuditor(value[:n]) != 0 {
+		return cmp.Or(coverage.Decode(value[n:]).Index, since)
+	}
+
+	return since
+}
+
+func (w *Writer) export(ctx context.Context, j *job, at coverage.Position, add retain.Sink) error {
+	return w.read(ctx, j.Home, j.Process, func(p *storedProcess) error {
+		s, err := w.revive(p)
+
+		switch {
+		case err == nil:
+			return add(p.addr, image.Image{Root: s.Record}, at)
+		case errors.Is(err, handoff.ErrEntryFormat):
+			return fmt.Errorf("%s was stored by a later version of Segue: %w", p.addr, err)
+		}
+
+		w.Log.ErrorContext(ctx, "failed to retain a process", "process", p.addr.String(), "err", err)
+
+		return nil
+	})
+}
+
+// sweepLeftovers clears the copies of earlier starts whose shards other nodes now serve. It acts on the owners'
+// answers to the previous call, and asks them again in the background.
+func (w *Writer) sweepLeftovers(ctx context.Context) {
+	if len(w.leftovers) == 0 {
+		return
+	}
+
+	var confirmed retain.Successors
+
+	select {
+	case confirmed = <-w.successors:
+	default:
+		return
+	}
+
+	ids := slices.Sorted(maps.Keys(w.leftovers))
+	w.tasks.Go(func() { w.successors <- w.Retainer.Successors(ctx, ids) })
+
+	var jobs []job
+
+	since := map[segue.ShardID]uint64{}
+
+	for _, id := range ids {
+		if confirmed[id].Lossy {
+			since[id] = w.currentAt(ctx, id)
+		}
+	}
+
+	due, lossy := time.Since(w.former.since) >= leftoverAfter, 0
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		for _, id := range ids {
+			switch logged := retain.Logged(t, id); {
+			case t.At(id).Owner == w.Cluster.ID(), !logged.Admitted:
+				continue
+			case logged.Lossy && logged.Lacks(disposal.Copy{Since: since[id]}): // it is retained, so it needs no confirmation
+				if !confirmed[id].Lossy || lossy == maxRetainedPerSweep {
+					continue
+				}
+
+				lossy++
+			case !due || !confirmed[id].Admitted:
+				continue
+			}
+
+			jobs = append(jobs, job{
+				Write: handoff.Write{Op: handoff.WriteClear, Shard: id, Home: id, Keep: quarantined(t, id)},
+				last:  true,
+			})
+		}
+	})
+
+	// A queued write may begin a new copy, so the deletions go first. A committed write has already removed its
+	// shard from leftovers.
+	w.mu.Lock()
+	w.queue.prepend(jobs)
+	w.urgent = w.urgent || len(jobs) > 0
+	w.mu.Unlock()
+}

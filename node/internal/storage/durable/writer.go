@@ -1,0 +1,365 @@
+package durable
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/core/wake"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/storage/retain"
+	"github.com/segue-cluster/segue/store"
+)
+
+const (
+	maxGroupBytes = 8 << 20         // size at which a commit takes no further submissions
+	gatherRounds  = 8               // times that a commit lets other goroutines run first
+	deferFraction = 5               // async writes may wait for 1/deferFraction of their permitted lag, Policy.Bound
+	probeEvery    = time.Second     // between two checks of an idle shared store
+	closeTimeout  = 5 * time.Second // for the last commit
+)
+
+// Config holds the dependencies of a [Writer].
+type Config struct {
+	Store      store.Store
+	Reserve    *Reserve
+	Policy     *Policy
+	Peers      *Peers
+	Cluster    *cluster.Cluster
+	Host       *host.Host
+	Kinds      map[string]*kind.Kind // by name, without aliases
+	Images     *image.Codec
+	Lifecycle  *lifecycle.State
+	Retainer   *retain.Service
+	Token      func(handoff.Token) segue.Token
+	Committed  func(took time.Duration, bytes int) // observes each commit
+	Fatal      func(error)
+	Log        *slog.Logger
+	DataDir    string // may be empty
+	FenceEarly bool   // the node may allow the leader to fence it as soon as its lease expires
+
+	// FetchPassive is [Fetcher.Fetch], or nil if every process stays in memory.
+	FetchPassive func(handoff.Fetch)
+	Loads        *memlimit.LoadPacer // set with FetchPassive
+}
+
+// A Writer is the [handoff.Journal] of a node. Call [Writer.Open] first.
+type Writer struct {
+	Config
+
+	wake  chan struct{}
+	ready chan struct{} // closed when the store is verified as the cluster's and the field former is set
+	tasks sync.WaitGroup
+	reads chan struct{} // limits the concurrent loads
+
+	mu        sync.Mutex // guards the fields below
+	queue     queue
+	urgent    bool
+	compacted []job
+
+	oldest atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
+	health health
+	former former
+
+	binding    store.Cluster // set before ready is closed
+	position   atomic.Uint64 // the number of the last commit
+	lastRewind atomic.Pointer[notes.Rewind]
+	rewrites   atomic.Int64 // shards whose repair has begun since the store was last whole
+	unverified atomic.Bool  // see [Writer.VerifyHeld]
+
+	// Only the committing goroutine uses the fields below.
+
+	homeTokens map[segue.ShardID]segue.Token // last known fencing tokens, for writing quarantined processes to their home shards
+	chains     map[segue.Address]*growth
+	leftovers  map[segue.ShardID]bool
+	successors chan retain.Successors // of the leftovers; empty while their owners are being asked
+	layouts    layouts
+
+	enrolment     []store.Op // the writes that registered this incarnation in the store
+	savedPosition *os.File
+	written       map[segue.ShardID]position // the last commit to each shard of a shared store
+	seenRewinds   map[segue.Incarnation]int
+	repairing     bool // after a rewind, a job that repeats the enrolment is queued
+}
+
+// NewWriter returns a writer with an empty queue.
+func NewWriter(cfg Config) *Writer {
+	w := &Writer{Config: cfg}
+	w.wake = make(chan struct{}, 1)
+	w.ready = make(chan struct{})
+	w.reads = make(chan struct{}, concurrentReads)
+	w.homeTokens = map[segue.ShardID]segue.Token{}
+	w.chains = map[segue.Address]*growth{}
+	w.leftovers = map[segue.ShardID]bool{}
+	w.successors = make(chan retain.Successors, 1)
+	w.successors <- nil
+	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
+	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
+
+	return w
+}
+
+var _ handoff.Journal = (*Writer)(nil)
+
+// A job is one entry of the queue: a write of the driver, or one of the writer's own tasks.
+type job struct {
+	handoff.Write
+
+	token   segue.Token
+	queued  int64         // when the job was queued, by the node's clock
+	last    bool          // the last job of its submission
+	fenced  bool          // the store refused it
+	dropped bool          // a later snapshot in its group replaces it
+	chain   *growth       // set for a compaction
+	flushed chan struct{} // set for a flush
+	ops     []store.Op    // prepared operations, for a snapshot that is written in parts and for idle times
+
+	outdated  segue.Token // a load discards the stored shard unless the store has a higher fencing token for it
+	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this
+	blocked   uint64      // the Raft index at which retaining the copy that the job deletes first failed
+	exported  bool        // the copy that the job deletes was written to a file, as far as that was possible
+	vouches   bool        // the job records that this incarnation has checked the shard for a rewind
+	enrols    bool        // the job registers this incarnation in the store again, after a rewind
+	probes    bool        // the job is a flush that also checks the store for a rewind
+	positions bool        // the job also stores the position of its shard
+}
+
+// hasShard reports whether the job writes to a shard of processes.
+func (j *job) hasShard() bool { return j.flushed == nil && !j.enrols }
+
+func (w *Writer) shared() bool { return w.Policy.Storage == ownership.StorageShared }
+
+// Submit implements [handoff.Journal].
+func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
+	now := w.Lifecycle.Clock()
+
+	w.mu.Lock()
+	notify := len(w.queue.jobs) == 0 || (urgent && !w.urgent)
+	w.urgent = w.urgent || urgent
+
+	for i := range writes {
+		w.queue.add(&job{Write: writes[i], token: w.tokenOf(&writes[i]), queued: now, last: i == len(writes)-1})
+	}
+	w.mu.Unlock()
+
+	if notify {
+		wake.Signal(w.wake)
+	}
+}
+
+func (w *Writer) tokenOf(write *handoff.Write) segue.Token {
+	if !w.shared() {
+		return segue.Token{}
+	}
+
+	return w.Token(handoff.Token{Epoch: write.Epoch})
+}
+
+// enqueue queues one of the writer's own tasks.
+func (w *Writer) enqueue(j *job) {
+	j.queued, j.last = w.Lifecycle.Clock(), true
+
+	w.mu.Lock()
+	w.queue.add(j)
+	w.urgent = true
+	w.mu.Unlock()
+	wake.Signal(w.wake)
+}
+
+// Flush returns when all writes that were submitted before are synced or fenced.
+func (w *Writer) Flush(ctx context.Context) error { return w.await(ctx, &job{}) }
+
+func (w *Writer) await(ctx context.Context, j *job) error {
+	flushed := make(chan struct{})
+	j.flushed = flushed
+	w.enqueue(j)
+
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		if err := w.Fault(); err != nil {
+			return err
+		}
+
+		return fmt.Errorf("%w: %w", segue.ErrStorage, context.Cause(ctx))
+	}
+}
+
+// Lag returns the age of the oldest write that is being committed.
+func (w *Writer) Lag() time.Duration {
+	if oldest := w.oldest.Load(); oldest != 0 {
+		return time.Duration(w.Lifecycle.Clock() - oldest)
+	}
+
+	return 0
+}
+
+// Run commits writes until ctx is done, and then those that remain. It abandons a store that hangs.
+func (w *Writer) Run(ctx context.Context) error {
+	select {
+	case <-w.Lifecycle.Started:
+	case <-ctx.Done():
+		return nil
+	}
+
+	committing, abandon := context.WithCancel(context.WithoutCancel(ctx))
+	defer abandon()
+
+	done := make(chan struct{})
+
+	go func() {
+		defer close(done)
+		defer w.tasks.Wait()
+
+		if w.start(ctx) {
+			w.tasks.Go(func() { w.publish(ctx) })
+			w.commitAll(ctx, committing)
+		}
+
+		if w.savedPosition != nil {
+			_ = w.savedPosition.Close() // the file is best effort, and never synced
+		}
+	}()
+
+	<-ctx.Done()
+
+	select {
+	case <-done:
+	case <-time.After(closeTimeout):
+		w.Log.ErrorContext(ctx, "failed to finish the last writes to the store; no sync write among them was acknowledged",
+			"err", w.Fault())
+	}
+
+	return nil
+}
+
+// commitAll is the group commit: the jobs that arrive during one commit form the next. When ctx is done it commits
+// the remaining jobs, until the context committing is done too.
+func (w *Writer) commitAll(ctx, committing context.Context) {
+	tick, due := time.NewTicker(probeEvery), time.NewTimer(0)
+	defer tick.Stop()
+	defer due.Stop()
+
+	var group []job
+
+	for {
+		w.gather()
+
+		var wait time.Duration
+		group, wait = w.take(group[:0], ctx.Err() != nil)
+		if len(group) > 0 {
+			if !w.commit(committing, group) {
+				return
+			}
+
+			w.finish(ctx, group)
+			clear(group)
+			runtime.Gosched() // the replies leave before the next sync occupies this thread
+		} else if ctx.Err() != nil {
+			return
+		}
+
+		if wait > 0 {
+			due.Reset(wait)
+		}
+
+		select {
+		case <-w.wake:
+		case <-due.C:
+		case <-tick.C:
+			w.probe(ctx)
+			w.sweepLeftovers(ctx)
+			w.layouts.sweep(w.Lifecycle.Clock())
+		case <-ctx.Done():
+		}
+	}
+}
+
+// gather yields the processor while running turns keep adding to the queue, so that their writes share one sync.
+// It returns as soon as the queue stops growing, so it adds no delay on an idle node.
+func (w *Writer) gather() {
+	for round, before := 0, 0; round < gatherRounds; round++ {
+		w.mu.Lock()
+		queued, urgent := len(w.queue.jobs), w.urgent
+		w.mu.Unlock()
+
+		if !urgent || queued == before {
+			return
+		}
+
+		before = queued
+
+		runtime.Gosched()
+	}
+}
+
+// take returns the next group of jobs or, if all of them may wait, for how long.
+func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if len(w.queue.jobs) > 0 && !w.urgent && !stopping {
+		if wait := w.Policy.Bound/deferFraction - time.Duration(w.Lifecycle.Clock()-w.queue.jobs[0].queued); wait > 0 {
+			return group, wait
+		}
+	}
+
+	for _, j := range w.compacted { // skip compactions that a later snapshot or delete has made obsolete
+		if w.chains[j.Process] == j.chain {
+			group = append(group, j)
+		}
+	}
+
+	group, w.compacted = w.queue.take(group), nil
+
+	w.urgent = len(w.queue.jobs) > 0
+	if w.urgent {
+		wake.Signal(w.wake)
+	}
+
+	return group, 0
+}
+
+// finish reports a committed group.
+func (w *Writer) finish(ctx context.Context, group []job) {
+	d := w.Lifecycle.Driver()
+
+	for i := range group {
+		j := &group[i]
+
+		if next := i + 1; j.Seq != 0 &&
+			(next == len(group) || group[next].Seq == 0 || group[next].Shard != j.Shard || group[next].fenced != j.fenced) {
+			d.Persisted(j.Shard, j.Seq, j.fenced)
+		}
+
+		switch {
+		case j.flushed != nil:
+			close(j.flushed)
+		case j.fenced:
+		case j.Op == handoff.WriteLoad:
+			load := j.Write
+			w.tasks.Go(func() { w.load(ctx, &load) })
+		case j.Op == handoff.WriteClaim && j.From != handoff.Peer{}:
+			claim := j.Write
+			w.tasks.Go(func() { w.auditClaim(ctx, &claim) })
+		}
+
+		w.track(ctx, j)
+		handoff.FreeRecord(j.Data)
+	}
+}
