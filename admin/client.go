@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 const (

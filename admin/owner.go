@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
 // ShardState is the state of a shard.

@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // redact masks credentials in a decoded response. A gate can be the URL of a health check, with a password or

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 

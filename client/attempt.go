@@ -16,7 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 const maxReply = 64 << 20

@@ -15,9 +15,9 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/timeline"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/net/transport"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 const (

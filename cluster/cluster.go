@@ -23,8 +23,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/internal/precedence"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/rpc"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/rpc"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // Versions of the protocol between nodes that this release speaks.

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/cookie"
 	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // cookieBody asks a node to perform one step of a cookie rotation.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 // trio returns the configurations of three nodes with the default lease.

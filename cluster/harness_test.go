@@ -19,10 +19,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/memnet"
-	"github.com/segue-cluster/segue/internal/ports"
-	"github.com/segue-cluster/segue/internal/rpc"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/rpc"
+	"github.com/segue-cluster/segue/internal/net/transport"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // maxLeft is the number of departed incarnations that are remembered, so that a handshake still in flight from one

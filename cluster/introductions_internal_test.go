@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // A late handshake from a node that has left is ignored, but the handshake of its next incarnation is not.

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/deathwatch"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // predecessorStep is how much the pause between two reports of a predecessor's death grows, up to a second.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // A node follows the next generation only if the recovered log covers every entry that it has applied.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // To reserve the shards of an unresponsive node for its return, the leader appends two commands: a Drain, which

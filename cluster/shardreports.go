@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // reports holds what the members tell the leader about their shards when they renew their leases.

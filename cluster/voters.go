@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/voters"
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // This file is the driver's side of mirroring. The stream of the session that created a mirror stays open: the

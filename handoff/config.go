@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
 )
 
 // Config configures a [Driver]. A zero optional field selects the default named in its

@@ -10,7 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // scissors is a proxy for a node's port that cuts each connection after a number of bytes in either direction.

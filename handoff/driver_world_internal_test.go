@@ -10,8 +10,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/memnet"
-	"github.com/segue-cluster/segue/internal/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/shardstate"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 const testShards = 16

@@ -10,7 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // readKindTokens reads the file of --gateway-kind-tokens-file, or nothing for an empty name. Errors quote neither

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
-	freeports "github.com/segue-cluster/segue/internal/ports"
+	freeports "github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/node"
 )
 

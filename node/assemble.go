@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/file/checkpoint"
 	"github.com/segue-cluster/segue/node/internal/calls/follow"
 	"github.com/segue-cluster/segue/node/internal/calls/gateway"
 	"github.com/segue-cluster/segue/node/internal/calls/keyscan"

@@ -4,7 +4,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/node/internal/calls/follow"
 	"github.com/segue-cluster/segue/node/internal/calls/gateway"
 	"github.com/segue-cluster/segue/node/internal/calls/keyscan"

@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/remedy"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/devmode"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // Settings of a node under "segue dev".

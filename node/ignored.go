@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 

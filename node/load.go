@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // settings is the state of one [LoadConfig] call.

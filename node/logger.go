@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/segue-cluster/segue/internal/devlog"
 	"github.com/segue-cluster/segue/internal/devmode"
-	"github.com/segue-cluster/segue/internal/logqueue"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
+	"github.com/segue-cluster/segue/internal/text/devlog"
+	"github.com/segue-cluster/segue/internal/text/logqueue"
 )
 
 func parseLogLevel(text string) (*slog.LevelVar, error) {

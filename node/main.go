@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"os"
 
-	"github.com/segue-cluster/segue/internal/logqueue"
+	"github.com/segue-cluster/segue/internal/text/logqueue"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/waiting"
+	"github.com/segue-cluster/segue/internal/testkit/waiting"
 )
 
 func TestMain(m *testing.M) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // The interval between notifications to systemd, and the time by which each one extends systemd's start or stop

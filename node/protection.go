@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )
 

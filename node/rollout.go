@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/node/internal/release/autorollout"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // rolloutFlags defines the settings of automatic rollouts and of hooks.

@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/rpc"
+	"github.com/segue-cluster/segue/internal/net/rpc"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/logqueue"
+	"github.com/segue-cluster/segue/internal/text/logqueue"
 	"github.com/segue-cluster/segue/node/internal/core/control"
 	"github.com/segue-cluster/segue/node/internal/operate/api"
 )

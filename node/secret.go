@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // secretSetting collects the sources of a bearer token or of the cookie. The secret itself

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // A settingKind selects how a setting's text is normalized. It follows from the flag's Go

@@ -9,8 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/segue-cluster/segue/internal/input"
-	"github.com/segue-cluster/segue/internal/input/yamlfile"
+	"github.com/segue-cluster/segue/internal/text/input"
+	"github.com/segue-cluster/segue/internal/text/input/yamlfile"
 )
 
 // names returns the names of all flags.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	freeports "github.com/segue-cluster/segue/internal/ports"
-	"github.com/segue-cluster/segue/internal/testcluster"
+	freeports "github.com/segue-cluster/segue/internal/testkit/ports"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	freeports "github.com/segue-cluster/segue/internal/ports"
+	freeports "github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/takeover"
 )

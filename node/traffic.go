@@ -7,7 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
 )
 

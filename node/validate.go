@@ -20,7 +20,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema/lock"
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/takeover"

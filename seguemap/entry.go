@@ -3,7 +3,7 @@ package seguemap
 import (
 	"time"
 
-	"github.com/segue-cluster/segue/internal/prompt"
+	"github.com/segue-cluster/segue/internal/base/prompt"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node"
 )

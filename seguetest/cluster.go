@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/memnet"
-	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 )
 
 const pollInterval = 100 * time.Millisecond

@@ -1,6 +1,6 @@
 package seguetest
 
-import "github.com/segue-cluster/segue/internal/memnet"
+import "github.com/segue-cluster/segue/internal/testkit/memnet"
 
 // networkHolder is embedded in [Cluster], so that Segue's own tests can get the simulated network with [memnet.Of]
 // and inject faults that the public API does not offer.

@@ -3,7 +3,7 @@ package seguetest
 import (
 	"slices"
 
-	"github.com/segue-cluster/segue/internal/querycheck"
+	"github.com/segue-cluster/segue/internal/testkit/querycheck"
 	"github.com/segue-cluster/segue/node"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/unixsocket"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/net/unixsocket"
 )
 
 // Timing of a takeover by a new OS process.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/unixsocket"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/net/unixsocket"
 )
 
 // inner is a [net.TCPListener] or a [net.UnixListener].

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // greetTimeout is how long a new OS process may take to send its request (hello) and to read the reply that

@@ -48,7 +48,7 @@ func TestCheckFile(t *testing.T) {
 		{"a.go", "\t//" + strings.Repeat("é", 135), 1},
 		{"a.go", match, 1},
 		{"a_test.go", match, 0},
-		{"internal/wiretext/a.go", match, 0},
+		{"internal/text/wiretext/a.go", match, 0},
 		{"a.go", "//stylecheck:prose an error of the library\n" + match, 0},
 		{"a.go", "//stylecheck:prose \n" + match, 1},
 		{"a.go", `_ = pattern.MatchString(strings.ToLower(p.Detail))`, 1},

@@ -11,7 +11,7 @@ import (
 // proseDirective, followed by a reason, allows matching on the next line.
 const proseDirective = "//stylecheck:prose "
 
-const proseAdvice = "decide by a type, code or field instead of this text, or use internal/wiretext; " +
+const proseAdvice = "decide by a type, code or field instead of this text, or use internal/text/wiretext; " +
 	"if the text is a third party's, say so above this line with " + proseDirective + "REASON"
 
 var (
@@ -23,7 +23,7 @@ var (
 
 // mayMatchProse exempts tests, package wiretext, and lines below the directive.
 func mayMatchProse(file, lineAbove string) bool {
-	return strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "test/") || strings.HasPrefix(file, "internal/wiretext/") ||
+	return strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "test/") || strings.HasPrefix(file, "internal/text/wiretext/") ||
 		strings.HasPrefix(strings.TrimSpace(lineAbove), proseDirective)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // A Store holds one node's log, votes, snapshots and identity. It can be used by only one

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // StallLimit is how long a store operation may take before the disk counts as stalled. A store

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // lookupTimeout limits one look-up of a name.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 const seedAddr = "10.0.0.1:7946"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 func TestMissingPicksAFew(t *testing.T) {

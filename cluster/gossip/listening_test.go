@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
 func TestAddressWithoutAListenerIsNotAdvertised(t *testing.T) {

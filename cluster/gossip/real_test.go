@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
 // loopback is the configuration of node i on loopback.

@@ -2,7 +2,7 @@ package history
 
 import (
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // operatorPrefix begins the type of each event that records an operator's request.

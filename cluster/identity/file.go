@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // ReadCookieFile parses the file at path with [ParseCookie], ignoring a byte order mark and surrounding white

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // Apply executes the command of the entry at index. Indexes must increase. It never fails:

@@ -157,7 +157,7 @@ type ShardEpoch struct {
 type Commit struct {
 	Session segue.SessionID `msgpack:"s"`
 	Shards  []Tally         `msgpack:"h"`
-	Pauses  []byte          `msgpack:"p"` // cutover pauses, encoded by package internal/histogram
+	Pauses  []byte          `msgpack:"p"` // cutover pauses, encoded by package internal/base/histogram
 	// Pacing counts, by rule name, how often the session adapted its speed to calls; see [Ledger]. It needs
 	// [LevelPacing].
 	Pacing map[string]uint64 `msgpack:"c,omitempty"`

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // nextLoss is added to the incarnation of each further loss of one node and shard. No log reaches this index.

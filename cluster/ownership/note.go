@@ -26,7 +26,7 @@ const ClusterNotes segue.Revision = 0
 // command's outcome depends on a note. Nodes of Segue 0.1.0 omit notes from their snapshots, so readers must
 // tolerate missing ones.
 //
-// Segue reads and writes its notes only through the typed table in package internal/notes.
+// Segue reads and writes its notes only through the typed table in package internal/shard/notes.
 type Note struct {
 	Revision segue.Revision `msgpack:"r"`
 	Key      string         `msgpack:"k"`

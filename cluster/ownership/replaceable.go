@@ -7,7 +7,7 @@ import (
 )
 
 // The methods in this file remain for programs written against Segue 0.3.0. Segue itself accesses the same note
-// through package internal/notes, whose tests check that both encode it alike.
+// through package internal/shard/notes, whose tests check that both encode it alike.
 
 func (t *Table) replaceableNote(inc segue.Incarnation) Note {
 	return t.Note(ClusterNotes, "store/replaceable/"+strconv.FormatUint(uint64(inc), 10))

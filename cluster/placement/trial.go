@@ -2,7 +2,7 @@ package placement
 
 import (
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // ExtendedTrial returns the latest rollout if its bake has ended, but its source release still mirrors the shards.

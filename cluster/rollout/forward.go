@@ -5,7 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // MaxTrial is how long the source release of an automatic rollout keeps mirroring after the last shard has moved,

@@ -13,7 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/node"
 )
 

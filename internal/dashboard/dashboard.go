@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 //go:embed assets

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // A LimitedToken is a bearer token with fewer rights than a listener's main (full) token. At [Admin] it is

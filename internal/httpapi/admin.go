@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/membudget"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 )
 
 // Names of request and response headers.

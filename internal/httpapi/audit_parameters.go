@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 

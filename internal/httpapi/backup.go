@@ -13,9 +13,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/base/membudget"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // Backups saves and restores all processes. Its errors match those of package segue, as described at [Operator].

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 )
 
 // Copies reaches the copies that nodes have retained.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // Timing of a graceful stop. [http.Server.Shutdown] alone drops requests that are about to arrive: in the accept

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
 // Clients send requests on new and reused connections while servers stop. Every client that connects gets a

@@ -13,9 +13,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/internal/input"
-	"github.com/segue-cluster/segue/internal/membudget"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // Query parameters of the gateway. They replace the body and headers, which a browser's EventSource cannot send.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/internal/unixsocket"
+	"github.com/segue-cluster/segue/internal/net/unixsocket"
 )
 
 // socketMode lets the owner and the group of a unix socket talk to it.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // Ops returns the handler of health and metrics:

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // release returns the name of the running release that a client's spelling refers to, such as 1.0.1 for v1.0.1.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // A Masker is an [AdminBackend] whose service may have masked fields.

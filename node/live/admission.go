@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/calls/follow"
 	"github.com/segue-cluster/segue/node/internal/calls/presence"
 )

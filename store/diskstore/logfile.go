@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/segue-cluster/segue/internal/fsync"
+	"github.com/segue-cluster/segue/internal/file/fsync"
 	"github.com/segue-cluster/segue/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/pgstore"
 )

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/pgstore"
 	"github.com/segue-cluster/segue/store/storetest"

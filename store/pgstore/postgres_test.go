@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/pgstore"
 	"github.com/segue-cluster/segue/store/storetest"

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet/orchestrator"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/orchestrator"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )

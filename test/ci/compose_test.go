@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // Compose uses the last line that sets a variable.

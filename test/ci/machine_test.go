@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // shellTools are all that a machine has installed, besides its stubs.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // TestTutorial runs the tutorial in one shell in an empty directory. It departs

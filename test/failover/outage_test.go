@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 var kills = flag.Int("kills", 1, "number of kills for each failure and version")

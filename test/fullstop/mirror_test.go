@@ -14,7 +14,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 )
 
 func (s *site) without(m *machine) []*machine {

@@ -22,8 +22,8 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 	"github.com/segue-cluster/segue/test/canary"
 )
 

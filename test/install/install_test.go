@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 const module = fleet.Module

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // The cluster uses the addresses that RFC 2544 reserves for tests. The tests run on the host of the control plane, which

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // requireUntouched requires that the pods are still ready, and that none has restarted.

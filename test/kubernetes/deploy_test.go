@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // forEachSurge runs a test on an installation that replaces all pods at once, and on one that replaces one at a time.

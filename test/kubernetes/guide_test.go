@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // TestGuide runs all shell blocks of the guide as they are, and so with the chart's defaults. It supplies the images,

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // repository names the images of testdata/service. Each also has the CLI, as /segue.

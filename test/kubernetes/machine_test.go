@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 const cniPlugins = "/usr/lib/cni"

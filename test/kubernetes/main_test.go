@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // The test binary runs in several roles, each started by the one before: the launcher, the janitor, the tests, and the

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/fleet/workload"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/workload"
 )
 
 // asyncBound is the default of --async-bound.

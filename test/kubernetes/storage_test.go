@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 )
 
 // provideVolumes creates local volumes on each machine of a pool, and returns their storage class.

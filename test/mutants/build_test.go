@@ -22,7 +22,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // mutantVariable selects a mutant. It is no flag, because the variables of packages depend on it.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 var seed = flag.Uint64("seed", 1, "draws the sizes of states, the order of floods and the node that is killed")

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 var shardCount = flag.String("shards", "256", "number of shards")

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/fleet/workload"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/workload"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 )
 
 var badRollouts = flag.Int("rollouts", 3, "number of bad releases to deploy on each store")

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 )
 
 // A storage is a way to run the example with synchronous durability.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // A mirrored cluster is stopped as a whole and started on the last released version, on the current one, and on a mix.

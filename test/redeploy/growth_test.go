@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 )
 
 // Under writes, the example goes from no durability to the embedded store and then to PostgreSQL,

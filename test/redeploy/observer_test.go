@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/cluster/voters"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // A released node cannot observe, so every member enters Raft's configuration while one is present.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // Nodes of a released Segue are replaced by current ones and back, under writes. Each

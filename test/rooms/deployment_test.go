@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/fleet/orchestrator"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/orchestrator"
 	"github.com/segue-cluster/segue/test/rooms"
 )
 

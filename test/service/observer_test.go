@@ -13,8 +13,8 @@ import (
 
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/voters"
-	"github.com/segue-cluster/segue/internal/sabotage"
-	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 

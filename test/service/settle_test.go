@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/node"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/segue-cluster/segue/cluster/consensus"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 var errWorn = errors.New("simulated disk failure")

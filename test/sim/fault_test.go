@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/memnet"
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 // unacknowledged is the time for which the data port lets the kernel wait for a TCP acknowledgement.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 )
 
 // Three to five nodes that expect three form exactly one cluster, for any start order and any partitions.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet/orchestrator"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/orchestrator"
 	"github.com/segue-cluster/segue/node"
 )
 

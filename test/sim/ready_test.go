@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 // A node that is partitioned from its peers, but not from clients, turns unready once its calls fail, and reports why.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // tries limits the variants of a plan. A fault must fall between two steps of a session, and changes to the code shift

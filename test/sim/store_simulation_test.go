@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 var durableSeeds = flag.Uint64("durable-seeds", 2, "how many seeds to simulate with sync durability on each store")

@@ -20,7 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
 // A world is one cluster with its clients and its operator, in a bubble.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 )
 
 // outlasts checks that a node takes over state, serves it after a mishap, and hands it off again.

@@ -15,7 +15,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/probe"
+	"github.com/segue-cluster/segue/internal/testkit/probe"
 	"github.com/segue-cluster/segue/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/probe"
+	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
 // direct takes one way under the oracle of TestReach.

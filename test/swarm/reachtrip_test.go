@@ -17,8 +17,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/memnet"
-	"github.com/segue-cluster/segue/internal/probe"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/probe"
 	"github.com/segue-cluster/segue/node"
 )
 

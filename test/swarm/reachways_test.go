@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/probe"
+	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
 // A way describes how to make a shard take one way into service.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store/memstore"
 	"github.com/segue-cluster/segue/stream"

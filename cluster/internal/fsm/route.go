@@ -3,7 +3,7 @@ package fsm
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/shardstate"
 )
 
 // A Route identifies a shard's owner.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/shardstate"
 )
 
 // An Update is what one entry of the log changed on this node.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // candidates returns a view of the table whose only hosts are the members that satisfy accept, and may take a shard of

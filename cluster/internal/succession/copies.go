@@ -6,8 +6,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // A prospect says whether a node can resume a shard from its disk.

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 var storedPair = setup{storage: ownership.StorageLocal, partnerStorage: ownership.StorageLocal, role: "mirror"}

@@ -7,8 +7,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
-	"github.com/segue-cluster/segue/internal/notes/notestest"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes/notestest"
 )
 
 func (w *world) toggleReplaceable(node segue.NodeID) {

@@ -33,8 +33,8 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/scrub"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/scrub"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // Enough is the minimum number of turns that a release must run before it can pass a gate.

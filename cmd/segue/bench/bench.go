@@ -12,7 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 // bench holds the state of one call of [Run].

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // calledProcesses is the number of processes that calls go to.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // A trigger is what starts a move.

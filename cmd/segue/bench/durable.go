@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/node"
 )
 

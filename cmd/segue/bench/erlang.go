@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
 //go:embed erlang/*.erl

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/cmd/segue/bench"
-	"github.com/segue-cluster/segue/internal/pgtest"
+	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 )
 
 // Each part that runs on request gives its figures, and leaves no schema behind.

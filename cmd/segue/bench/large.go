@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 const largeSize = 25 << 20 // state of a large process, in bytes

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 	"github.com/segue-cluster/segue/node"
 )
 

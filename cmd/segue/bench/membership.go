@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
-	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // outageCalls is how long the client goes on calling after a kill.

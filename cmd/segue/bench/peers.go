@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 // A Peer is another system that can move state between servers, and with which Segue is compared. It moves as many

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
 const redisPipeline = 1000 // commands that are sent at once to fill a server

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 // A Report holds the results of a benchmark. The names of JSON fields, figures and units are stable; new ones may

@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"syscall"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // Run starts a program, calls started with the result of the start, and waits for the program to exit.

@@ -8,7 +8,7 @@ import (
 	v100 "github.com/segue-cluster/segue/examples/donation/v1.0.0/service"
 	v101 "github.com/segue-cluster/segue/examples/donation/v1.0.1/service"
 	v200 "github.com/segue-cluster/segue/examples/donation/v2.0.0/service"
-	"github.com/segue-cluster/segue/internal/fleet/ticker"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/ticker"
 	"github.com/segue-cluster/segue/node"
 )
 

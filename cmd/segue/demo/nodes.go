@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 const stopTimeout = 60 * time.Second // for a node to hand over and exit

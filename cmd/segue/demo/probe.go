@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 const (

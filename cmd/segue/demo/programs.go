@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 const buildTimeout = 10 * time.Minute

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // gateway gives scripted answers in order, and records the requests.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 // Hiccups measures the machine's scheduling delays until ctx is done, as the lateness of a repeated 1 ms timer.

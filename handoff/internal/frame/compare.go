@@ -2,7 +2,7 @@ package frame
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 

@@ -1,7 +1,7 @@
 package frame
 
 import (
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 

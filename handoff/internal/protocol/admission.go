@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A gate keeps a new owner from serving until [coverage.Admit] has judged its copy. See docs/internals/admission.md.

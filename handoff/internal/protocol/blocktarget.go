@@ -7,7 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/byaddress"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 )
 
 // A packedBlock is a block that the target has converted and checked. It does not change.

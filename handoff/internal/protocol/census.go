@@ -3,7 +3,7 @@ package protocol
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // A replica counts its processes twice: by holding them, and in a census that changes only when a process is born,

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A host that continues a process is told whether the previous node died, since the process may have crashed it.

@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/byaddress"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 )
 
 // A form is one of the compact ways in which a [directory] keeps a process, in place of a full [process] entry.

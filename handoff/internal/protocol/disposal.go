@@ -1,8 +1,8 @@
 package protocol
 
 import (
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // precedent is what a replica remembers of the view before the present one, to judge a change of owner.

@@ -3,8 +3,8 @@ package protocol
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 func TestDroppedShardIsSurrenderedWithEvidence(t *testing.T) {

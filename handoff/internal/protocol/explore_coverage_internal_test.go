@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // coverageFor returns the stored coverage for the load of a quarantined process, or of the shard for the zero address.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // docs/internals/passivation.md: the invariants hold whenever processes leave memory and return.

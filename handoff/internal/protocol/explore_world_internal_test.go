@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/shardstate"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // The world of the exploration: two nodes with the real replica and the real

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A source that was cut off gives an Open up, and asks for another session before it

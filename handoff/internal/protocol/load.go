@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // acquire loads a shard that came without a session.

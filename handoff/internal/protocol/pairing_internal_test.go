@@ -7,7 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // matched returns a pair whose target is the mirror, by a pairing.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // A passiveIndex maps the passive processes of a shard to their entries, by kind. A node can have millions of

@@ -6,7 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // With a shared store, the roster cuts passive processes over by name and version, and the target

@@ -1,8 +1,8 @@
 package protocol
 
 import (
-	"github.com/segue-cluster/segue/internal/probe"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
+	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
 // These functions name the ways into service for the simulation. They only read the replica.

@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // promote makes this node the owner: as a target whose session has committed, or as a target or mirror that takes

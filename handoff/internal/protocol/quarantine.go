@@ -3,7 +3,7 @@ package protocol
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // A process that cannot move is quarantined: it is treated as a shard of its own, with a separate replica. See

@@ -3,7 +3,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A process may come home while a session is being opened for it, which raft then

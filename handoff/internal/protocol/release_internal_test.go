@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A turn ends when the lease has ended, and the process is flipped before there

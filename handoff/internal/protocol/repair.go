@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A store that was restored or failed over can lack writes that it had confirmed. The owner then repairs the

@@ -3,7 +3,7 @@ package protocol
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // The Raft log can name only one mirror or session target for a shard. To replace a mirror, the owner therefore

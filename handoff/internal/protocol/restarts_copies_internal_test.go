@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // This file has the disposal of copies, and what the search knows to be true of them.

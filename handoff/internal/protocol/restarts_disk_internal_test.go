@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/testdata/leader"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/checkpoint"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/file/checkpoint"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // A siteStore is a store with the keys that the node's writer adds.

@@ -11,9 +11,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/testdata/leader"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/notes"
-	"github.com/segue-cluster/segue/internal/shardstate"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // The search over restarts has two or three nodes, one shard and two processes, whose state is their version. A running

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // docs/internals/wire.md: the roster is kept current until every process

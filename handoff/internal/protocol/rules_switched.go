@@ -2,7 +2,7 @@
 
 package protocol
 
-import "github.com/segue-cluster/segue/internal/sabotage"
+import "github.com/segue-cluster/segue/internal/testkit/sabotage"
 
 // switches holds the rules that are turned off.
 type switches struct{ off rule }

@@ -3,7 +3,7 @@ package protocol
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // Destination returns the node to which an owned shard should move or, if pair is set, be mirrored. It returns the

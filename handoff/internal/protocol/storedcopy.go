@@ -5,8 +5,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // This file keeps one invariant: whenever the log names a node as the owner of a shard, that

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // A summary tells cheaply whether the stored coverage is current. A change of its lists of names resets the summary.

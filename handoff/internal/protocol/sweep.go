@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/byaddress"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 )
 
 // SweepInterval is the time between two calls of [Replica.Sweep].

@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // start gives the host the next request of a process, if it is idle and may run here.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A write that the former owner forwarded may have run, even if its answer never comes.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A Durability says whether the turns of a kind are stored, and whether replies wait for that.

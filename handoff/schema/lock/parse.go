@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // maxVersion limits version numbers. Versions are consecutive, so no real history reaches it.

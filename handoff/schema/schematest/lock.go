@@ -13,8 +13,8 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/schema/lock"
-	"github.com/segue-cluster/segue/internal/input"
 	"github.com/segue-cluster/segue/internal/stateprobe"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // Lock checks a release's schemas against the state.lock in the test's directory, and that the

@@ -7,7 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 )
 
 // OneCopy is a cluster that always has the retained copy memory-7, without processes.

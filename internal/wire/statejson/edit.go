@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/membudget"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )

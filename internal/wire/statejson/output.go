@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/membudget"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 )
 
 // bufferGrowth is the memory that a buffer takes while it grows, as a multiple of its content.

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"reflect"
 
-	"github.com/segue-cluster/segue/internal/membudget"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
 const patience = 45 * time.Second

@@ -14,8 +14,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // shards is one for each of the nodes that form a cluster, if a test does not say

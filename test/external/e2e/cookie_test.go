@@ -11,7 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // The cookie of a cluster of processes is changed while every process of theirs is

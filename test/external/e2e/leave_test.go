@@ -3,7 +3,7 @@ package e2e_test
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // An operator has a node leave through another one. Its program is told as by a SIGTERM, and

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/sabotage"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 	"github.com/segue-cluster/segue/node"
 )
 

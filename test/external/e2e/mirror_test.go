@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // A mirror dies, or stands still, in the bake: its owners go on without it, and

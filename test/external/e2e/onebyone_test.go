@@ -12,7 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 // A relay is one node that takes the place of the only other one, whose vote goes

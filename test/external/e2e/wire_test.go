@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/transport"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // The ports of every host.

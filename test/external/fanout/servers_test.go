@@ -19,7 +19,7 @@ import (
 	"github.com/centrifugal/centrifuge"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/node/live"
 )

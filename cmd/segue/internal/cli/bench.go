@@ -14,7 +14,7 @@ import (
 
 	"github.com/segue-cluster/segue/cmd/segue/bench"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 func newBench(a *app) *cobra.Command {

@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/segue-cluster/segue/internal/input"
-	"github.com/segue-cluster/segue/internal/input/yamlfile"
+	"github.com/segue-cluster/segue/internal/text/input"
+	"github.com/segue-cluster/segue/internal/text/input/yamlfile"
 )
 
 // Keys of the contexts file. Each inner list has the accepted spellings of one key, starting with the documented

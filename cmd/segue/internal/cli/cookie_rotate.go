@@ -10,7 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // maxCookieSteps bounds a rotation. It exceeds the usual three steps, because a node that joins meanwhile may need

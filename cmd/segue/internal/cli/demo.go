@@ -15,7 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue/cmd/segue/demo"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 func newDemo(a *app) *cobra.Command {

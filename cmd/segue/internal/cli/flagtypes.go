@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // sizeVar declares a number of bytes, which may have a unit.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/logqueue"
+	"github.com/segue-cluster/segue/internal/text/logqueue"
 	"github.com/segue-cluster/segue/node"
 )
 

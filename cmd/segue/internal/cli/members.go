@@ -10,9 +10,9 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/input"
-	"github.com/segue-cluster/segue/internal/phrase"
-	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/text/input"
+	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
 func newMembers(a *app) *cobra.Command {

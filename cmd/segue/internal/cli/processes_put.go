@@ -13,8 +13,8 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/input"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/input"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // maxInput is the size limit of a file with a state or a message, in bytes.

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 func TestProgressEndsInRefusal(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
-	"github.com/segue-cluster/segue/internal/waiting"
+	"github.com/segue-cluster/segue/internal/testkit/waiting"
 )
 
 // soon bounds every wait of the tests. It is reached only when one fails.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/segue-cluster/segue/cmd/segue/internal/evolve"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // writeSteps adds the missing schema versions and steps to the service's Go source, for "segue state freeze

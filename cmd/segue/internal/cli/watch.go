@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // Intervals and timeouts of --watch.

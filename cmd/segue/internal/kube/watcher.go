@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/phrase"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue/cmd/segue/internal/kube"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // Members of a pod's JSON object.

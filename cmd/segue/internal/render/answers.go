@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // AnswersText formats a report on how two releases handled the same messages, as tables that each follow an empty

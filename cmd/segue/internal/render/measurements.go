@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // MeasurementsText formats the routes and resources of a rollout, or returns "" if m is nil.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // RolloutText formats the details of a rollout.

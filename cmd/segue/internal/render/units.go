@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // Bytes formats a size, such as 18.2MiB.

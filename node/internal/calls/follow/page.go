@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 	"github.com/segue-cluster/segue/node/internal/core/codec"

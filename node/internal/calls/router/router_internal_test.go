@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/rpc"
+	"github.com/segue-cluster/segue/internal/net/rpc"
 )
 
 // An owner that stands still, or whose network fails, did not die of a request. One that closes

@@ -10,7 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/byaddress"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 )
 
 // Sessions hands out client sessions: one per call in flight to a process, so that

@@ -10,9 +10,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 const (

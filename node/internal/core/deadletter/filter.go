@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 

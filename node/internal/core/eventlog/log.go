@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/section"
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/node/internal/core/eventlog"
 	"github.com/segue-cluster/segue/seguetest"

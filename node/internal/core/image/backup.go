@@ -5,7 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 )
 
 // ForBackup turns a [Checkpoint] or [Store] image into an [Opaque] one, without decoding the state. The result

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 )
 
 // newTestCodec returns a codec with a stopped clock, and a process of its only kind.

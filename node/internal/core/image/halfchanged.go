@@ -6,7 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // extHalfChanged names the entry that holds a poisoned process's state at the time of the panic, as an [Opaque]

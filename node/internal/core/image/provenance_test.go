@@ -3,7 +3,7 @@ package image_test
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 

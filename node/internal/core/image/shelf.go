@@ -8,7 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
 )
 
 // No state crosses a [schema.Restart]. A release that reads a record of another major version puts

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 func TestRetirementLastsUntilARolloutReturns(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/percpu"
+	"github.com/segue-cluster/segue/internal/base/percpu"
 )
 
 // MaxShards is the number of shards that a [Counter] can hold.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // nearlyHung is the duration from which a run on the old release excuses a hang of its handler on the new one.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
 // resolveRelease returns the release that an operator means. A release name may include a revision of the

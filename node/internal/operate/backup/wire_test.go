@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/operate/backup"

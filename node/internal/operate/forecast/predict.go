@@ -8,7 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
 // Predict returns the worst result of each scenario, for each kind that a node has reported. It assumes that a kind

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // maxConfirmed is the number of overdue timers at which [Deferred.Stalled] stops counting.

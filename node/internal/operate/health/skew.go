@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clustertime"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 )
 
 // ClockSkew returns a source that reports a wall clock that disagrees with the cluster's time or, while that is

@@ -13,7 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/percpu"
+	"github.com/segue-cluster/segue/internal/base/percpu"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/percpu"
+	"github.com/segue-cluster/segue/internal/base/percpu"
 )
 
 // TurnTimes is a histogram of the durations of this node's turns, with error counts. It reveals regressions of a

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // freeze ends this node's service, and has the leader give it no further shard.

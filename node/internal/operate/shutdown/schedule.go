@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // scheduleChecks is how often a drain compares its progress with its deadline.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 const adoptionPoll = 20 * time.Millisecond

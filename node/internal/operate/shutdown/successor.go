@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 const successorPoll = 100 * time.Millisecond

@@ -2,7 +2,7 @@ package host
 
 import (
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/file/checkpoint"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/percpu"
+	"github.com/segue-cluster/segue/internal/base/percpu"
 )
 
 // A task is a worker's unit of work: one turn, or a batch of processes that move together.

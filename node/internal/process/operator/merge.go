@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )

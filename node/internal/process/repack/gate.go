@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/prompt"
+	"github.com/segue-cluster/segue/internal/base/prompt"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/image"

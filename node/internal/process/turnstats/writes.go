@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // Writes are the turns that changed processes during some time.

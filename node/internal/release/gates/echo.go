@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // maskEchoes masks, in a text from the server at target, any credentials that the server may have echoed from the

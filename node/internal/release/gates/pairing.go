@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // flagNeedsFile marks a gate that was started with credentials from a gate-credentials-file.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 const pollInterval = 20 * time.Millisecond

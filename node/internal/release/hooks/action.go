@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // An Action is what a hook does: call Func, post to URL, or both in that order.

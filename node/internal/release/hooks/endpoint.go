@@ -15,7 +15,7 @@ import (
 	"unicode"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // An Endpoint receives JSON by POST.

@@ -7,8 +7,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/phrase"
-	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 // notificationOf describes one alert, or the losses of one node.

@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/notes"
-	"github.com/segue-cluster/segue/internal/notes/notestest"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/notes/notestest"
 )
 
 // table returns a cluster with a node of each release, whose first rollout from 1 to 2 has ended.

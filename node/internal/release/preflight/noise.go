@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 

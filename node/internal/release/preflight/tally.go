@@ -6,7 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/histogram"
+	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
 // KindTally counts what a rehearsal found out about the processes of one kind. It is part of the wire format.

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
 )
 

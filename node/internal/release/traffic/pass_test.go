@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
 func describe(w http.ResponseWriter, r *http.Request) {

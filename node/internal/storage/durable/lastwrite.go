@@ -7,7 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/checkpoint"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/file/checkpoint"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/backupfile"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/fsync"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/file/fsync"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/backupfile"
-	"github.com/segue-cluster/segue/internal/checkpoint"
-	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/file/checkpoint"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
 )
 
 var errBusy = errors.New("its handler has not returned")

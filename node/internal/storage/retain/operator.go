@@ -14,8 +14,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/backupfile"
-	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 

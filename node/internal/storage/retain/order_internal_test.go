@@ -9,7 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // fileAt returns a file whose i-th shard has some writes in epoch 1. With 0 writes it lacks the shard.

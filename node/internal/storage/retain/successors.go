@@ -10,10 +10,10 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/coverage"
-	"github.com/segue-cluster/segue/internal/disposal"
-	"github.com/segue-cluster/segue/internal/notes"
-	"github.com/segue-cluster/segue/internal/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/shardstate"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
