@@ -10,7 +10,7 @@ PKG  ?= ./...
 # More flags for "make test" and "make scenarios".
 TEST_FLAGS ?=
 # The other modules that "make build", "make test", "make lint" and "make race" cover.
-MODULES ?= otelsegue test/external test/kubernetes
+MODULES ?= otelsegue test/external test/platform/kubernetes
 # The commits that "make api" compares with.
 RELEASED ?= $(shell cat .ci/released)
 EXTERNAL := $(GO) -C test/external
@@ -74,7 +74,7 @@ build: ## compile and vet everything for this platform
 	$(GO) build $(PKG)
 	$(GO) vet $(PKG)
 	for module in $(MODULES); do $(GO) -C $$module build ./...; done
-	[[ "$(MODULES)" != *test/kubernetes* ]] || $(GO) -C test/kubernetes vet -tags kubernetes .
+	[[ "$(MODULES)" != *test/platform/kubernetes* ]] || $(GO) -C test/platform/kubernetes vet -tags kubernetes .
 
 darwin: ## check that everything compiles for macOS
 	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
@@ -89,7 +89,7 @@ scenarios: ## run the longer scenarios with whole clusters, and the small search
 	$(GO) test -tags scenarios -timeout=15m $(TEST_FLAGS) $(SCENARIOS)
 
 programs: ## run the tests that compile programs, or run the demo or a benchmark
-	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs ./test/ci
+	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/process/docs ./test/process/ci
 
 .PHONY: repeat
 repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=on adds a busy loop on each processor
@@ -126,11 +126,11 @@ versions: ## run e2e with two Segue versions; the old release is built from the 
 	E2E_FORMER=$(CURDIR)/dist/former.test $(MAKE) e2e
 
 redeploy: ## replace, roll out and kill real processes, including those of the released commits; needs PostgreSQL's server programs
-	$(GO) test -tags e2e -count=1 -timeout=25m -parallel=4 -v ./test/redeploy
+	$(GO) test -tags e2e -count=1 -timeout=25m -parallel=4 -v ./test/process/redeploy
 
 .PHONY: badreleases
 badreleases: ## deploy ROLLOUTS releases that panic, hang or exit, without a store and on each; needs PostgreSQL's server programs
-	$(GO) test -tags e2e -count=1 -timeout=2h -parallel=3 -v -run TestBadReleases ./test/redeploy -args -rollouts $(or $(ROLLOUTS),50)
+	$(GO) test -tags e2e -count=1 -timeout=2h -parallel=3 -v -run TestBadReleases ./test/process/redeploy -args -rollouts $(or $(ROLLOUTS),50)
 
 .PHONY: trials platform-trials
 trials: ## deploy nine faulty releases and a sound one under HTTP and WebSocket clients; TRIALS selects some; leaks and loops need a quiet machine
@@ -139,7 +139,7 @@ trials: ## deploy nine faulty releases and a sound one under HTTP and WebSocket 
 platform-trials: image dist/systemd.tar ## deploy releases with faulty routes under Swarm and systemd; needs root and debootstrap
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-rooms ./test/rooms/service
 	$(GO) test -count=1 -tags container,engine -timeout 35m -v -run 'FaultyRoutes/$(TRIALS)' \
-	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/containers
+	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/platform/containers
 
 api: ## check that the exported API is compatible with each commit in RELEASED
 	$(GO) -C .ci/apicheck test
@@ -162,33 +162,33 @@ netns: ## inject every fault into six hosts with their own networks and disks; n
 
 .PHONY: failover throttled
 failover: ## measure the outages after KILLS crashes and lost machines beside Segue 0.4.0, and in clusters of both versions
-	$(GO) test -tags e2e -count=1 -timeout=40m -parallel=2 -v -run 'Outages|Mixed' ./test/failover -args -kills $(or $(KILLS),10)
+	$(GO) test -tags e2e -count=1 -timeout=40m -parallel=2 -v -run 'Outages|Mixed' ./test/process/failover -args -kills $(or $(KILLS),10)
 
 throttled: ## run saturated nodes with the shortest failover time for ten minutes, each limited to MILLICORES; needs root
-	$(GO) build -o dist/failover/current/ ./test/failover/service
-	$(GO) test -tags e2e -count=1 -timeout=20m -v -exec "$(AS_ROOT)" -run Throttled ./test/failover \
+	$(GO) build -o dist/failover/current/ ./test/process/failover/service
+	$(GO) test -tags e2e -count=1 -timeout=20m -v -exec "$(AS_ROOT)" -run Throttled ./test/process/failover \
 	  -args -programs $(CURDIR)/dist/failover -millicores $(or $(MILLICORES),100)
 
 .PHONY: powerloss
 powerloss: ## kill all nodes of a durable cluster KILLS times on each store; needs PostgreSQL's server programs
-	$(GO) test -tags postgres -count=1 -timeout=2h -v -run '$(STORES)' ./test/powerloss -args -kills $(or $(KILLS),10)
+	$(GO) test -tags postgres -count=1 -timeout=2h -v -run '$(STORES)' ./test/process/powerloss -args -kills $(or $(KILLS),10)
 
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/autorollout ./test/passivation ./cmd/segue/bench
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/autorollout ./test/scenario/passivation ./cmd/segue/bench
 
 .PHONY: surroundings
 surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
-	$(GO) test -tags e2e -count=1 -timeout=8m -parallel=4 ./test/surroundings ./test/memorycap
+	$(GO) test -tags e2e -count=1 -timeout=8m -parallel=4 ./test/process/surroundings ./test/process/memorycap
 
 .PHONY: overload
 overload: ## flood, kill and replace nodes under a memory limit, as drawn from SEED; Linux only
-	$(GO) test -tags e2e -count=1 -timeout=14m -parallel=4 ./test/overload -args -seed $(SEED)
+	$(GO) test -tags e2e -count=1 -timeout=14m -parallel=4 ./test/process/overload -args -seed $(SEED)
 
 .PHONY: passivation
 passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited to LIMIT MiB; Linux only
-	$(GO) test -tags e2e -count=1 -timeout=2h -v -run LargerThanMemory ./test/passivation -processes $(or $(PROCESSES),100000) -limit $(or $(LIMIT),96)
+	$(GO) test -tags e2e -count=1 -timeout=2h -v -run LargerThanMemory ./test/scenario/passivation -processes $(or $(PROCESSES),100000) -limit $(or $(LIMIT),96)
 
 .PHONY: redis
 redis: ## compare the kv example with redis-server, and test the benchmarks' Redis replica; each starts its own server
@@ -211,14 +211,14 @@ bench: ## run the benchmarks, with output for benchstat
 	$(GO) test -tags scenarios -run '^$$' -bench . -benchmem -count 10 $(PKG)
 
 docs: ## regenerate the reference pages from the code
-	$(GO) test -tags programs -count=1 -run Reference ./test/docs -update
+	$(GO) test -tags programs -count=1 -run Reference ./test/process/docs -update
 
 tutorial: ## run the tutorial, the production guide and segue dev outside the checkout; needs curl and promtool
-	$(GO) test -tags e2e -count=1 -run 'TestTutorial|TestProductionGuide|TestDev' ./test/docs
+	$(GO) test -tags e2e -count=1 -run 'TestTutorial|TestProductionGuide|TestDev' ./test/process/docs
 
 .PHONY: gates
 gates: ## test gates against Prometheus and beside the released version, and search all output for secrets; needs prometheus and postgresql
-	$(GO) test -tags e2e,prometheus -count=1 -timeout=10m -v ./test/gates
+	$(GO) test -tags e2e,prometheus -count=1 -timeout=10m -v ./test/process/gates
 
 browser: ## test live pages and the dashboard in headless Chromium; needs nginx; SCREENSHOT=FILE and SCREENSHOTS=DIR save their pages
 	$(EXTERNAL) test -tags browser -count=1 -timeout=7m -v ./browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
@@ -242,7 +242,7 @@ tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
 	$(GO) -C otelsegue mod tidy -diff
 	$(EXTERNAL) mod tidy -diff
-	$(GO) -C test/kubernetes mod tidy -diff
+	$(GO) -C test/platform/kubernetes mod tidy -diff
 	$(GO) -C .ci/apicheck mod tidy -diff
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify
@@ -260,7 +260,7 @@ mixed: ## run the demo with kills; the old release is built from the commit FORM
 
 .PHONY: mutants
 mutants: ## measure how many mechanical mutants of the examples the gate "answers" stops
-	$(SIMULATE) -tags simulation -v ./test/mutants
+	$(SIMULATE) -tags simulation -v ./test/search/mutants
 
 explore: ## explore large configurations of the handoff protocol (about an hour)
 	$(GO) test -tags explore -run '$(SEARCHES)' -v -timeout 4h ./handoff/internal/protocol
@@ -272,12 +272,12 @@ mutations: ## turn off each safeguard of the handoff protocol, and require the s
 	$(GO) test -tags explore -count=1 -timeout 1h -run WithoutARule ./handoff/internal/protocol
 
 simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then with each safeguard disabled, and through 200 releases
-	$(GO) list -tags simulation -test -export ./test/sim >/dev/null # compiles once for all three
+	$(GO) list -tags simulation -test -export ./test/search/sim >/dev/null # compiles once for all three
 	for first in $(SEED) $$(($(SEED) + 100000)); do \
-	  $(SIMULATE) -tags simulation -v -run TestHours ./test/sim -args -first $$first -runs $(RUNS) & others="$${others-} $$!"; done; \
+	  $(SIMULATE) -tags simulation -v -run TestHours ./test/search/sim -args -first $$first -runs $(RUNS) & others="$${others-} $$!"; done; \
 	$(SIMULATE) -tags simulation -v -run 'TestWithoutAGuard|TestPauses|TestCrash.*AMirror|TestDurable|TestObservers|TestScale|TestHarmlessHandlers|TestLongOutage' \
-	  ./test/sim -args -pauses $(PAUSES) || failed=1; \
-	$(SIMULATE) -tags simulation -v -run TestReleases ./test/years -args -releases 200 || failed=1; \
+	  ./test/search/sim -args -pauses $(PAUSES) || failed=1; \
+	$(SIMULATE) -tags simulation -v -run TestReleases ./test/scenario/years -args -releases 200 || failed=1; \
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
 .PHONY: overlay replay
@@ -286,34 +286,34 @@ overlay: # the seeded runtime
 
 replay: overlay ## require SEEDS seeds of the swarm and of the orchestrator, starting at SEED, to log identically alone and in a batch
 	$(GO) test ./.ci/replay
-	$(GO) test -c $(SEEDED) -o dist/replay/ ./test/swarm ./test/sim
+	$(GO) test -c $(SEEDED) -o dist/replay/ ./test/search/swarm ./test/search/sim
 	$(GO) run -exec '$(SIMULATION_ENV)' ./.ci/replay compare dist/replay/swarm.test TestSwarm $(SEED) $(SEEDS) & \
 	$(GO) run -exec '$(SIMULATION_ENV)' ./.ci/replay compare dist/replay/sim.test TestOrchestrator $(SEED) $(SEEDS) || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
 
 orchestrate: overlay ## simulate SEEDS redeployments by readiness and SIGTERM, starting at SEED
-	$(SIMULATE) $(SEEDED) -run TestOrchestrator ./test/sim -args -seed $(SEED) -seeds $(SEEDS)
+	$(SIMULATE) $(SEEDED) -run TestOrchestrator ./test/search/sim -args -seed $(SEED) -seeds $(SEEDS)
 
 swarm: overlay ## simulate SEEDS combinations of features, faults and mistakes, starting at SEED; logs of failures go to dist/swarm
 	mkdir -p dist/swarm
-	$(GO) list $(SEEDED) -test -export ./test/swarm >/dev/null # compiles once for both halves
+	$(GO) list $(SEEDED) -test -export ./test/search/swarm >/dev/null # compiles once for both halves
 	half=$$(($(SEEDS) / 2)); \
-	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $(SEED) -seeds $$half -logs "$(CURDIR)/dist/swarm" & \
-	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/swarm" || failed=1; \
+	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/search/swarm -args -seed $(SEED) -seeds $$half -logs "$(CURDIR)/dist/swarm" & \
+	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/search/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/swarm" || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
 
 .PHONY: reach
 reach: SEEDS = 0
 reach: overlay ## take each way into service under each condition, in one cycle of seeds (or SEEDS) from SEED, and print the table
 	mkdir -p dist/reach
-	$(SIMULATE) $(SEEDED) -v -run '^TestReach$$' ./test/swarm -args -seed $(SEED) -seeds $(SEEDS) -logs $(CURDIR)/dist/reach
+	$(SIMULATE) $(SEEDED) -v -run '^TestReach$$' ./test/search/swarm -args -seed $(SEED) -seeds $(SEEDS) -logs $(CURDIR)/dist/reach
 
 .PHONY: gate-rates
 gate-rates: ## measure false alarms and detection of the errors, latency and resources gates in ROLLOUTS simulated rollouts, with the published seeds
 	$(SIMULATE) -tags simulation -v -run TestRates ./node/internal/release/gates -args -rollouts $(or $(ROLLOUTS),200)
 
 scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and a rollout
-	$(GO) test -tags simulation -run 'TestScale$$' -count=1 -v -timeout 1h ./test/sim -args -nodes $(NODES) -shards $(SHARDS)
+	$(GO) test -tags simulation -run 'TestScale$$' -count=1 -v -timeout 1h ./test/search/sim -args -nodes $(NODES) -shards $(SHARDS)
 
 .PHONY: check
 check: ## check what differs from upstream, or from the commit BASE, without root or Docker
@@ -337,7 +337,7 @@ dist: ## build CLI archives for PLATFORMS, with checksums, in DIST
 	cd "$(DIST)" && $(SHA256) $$archives >SHA256SUMS
 
 installed: ## test an archive and "go install" of the committed HEAD, outside the checkout
-	$(GO) test -tags e2e -count=1 -timeout=8m -v ./test/install
+	$(GO) test -tags e2e -count=1 -timeout=8m -v ./test/process/install
 
 .PHONY: image cookie compose up next rollout undo down container variables
 image: ## build the example's images, without downloads
@@ -384,12 +384,12 @@ variables: # what the test of the containers has to know
 	@echo 'COMPOSE=$(COMPOSE)'
 
 container: ## test the containers: a rollout, a partition and a stop of all old nodes
-	$(GO) test -count=1 -tags container -timeout 10m -v ./test/containers
+	$(GO) test -count=1 -tags container -timeout 10m -v ./test/platform/containers
 
 .PHONY: platforms
 platforms: image dist/systemd.tar ## run the Swarm stack and the systemd unit in a private Docker engine; needs root, debootstrap and nftables
 	$(GO) test -count=1 -tags container,engine -timeout 18m -v -run 'Swarm|Systemd' \
-	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/containers
+	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/platform/containers
 
 dist/systemd.tar:
 	root=$$(mktemp -d); trap '$(AS_ROOT) rm -rf "$$root"' EXIT; \
@@ -401,4 +401,4 @@ chart: ## lint, render and strictly decode the Helm chart
 	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1 -timeout 1h
 
 kubernetes: ## run the chart on a real Kubernetes cluster, whose first build takes 25 CPU minutes; TESTS selects some; needs root and containerd
-	$(GO) -C test/kubernetes test -tags kubernetes -count=1 -timeout=1h -parallel=$(or $(PARALLEL),4) -v -run '$(TESTS)' ./...
+	$(GO) -C test/platform/kubernetes test -tags kubernetes -count=1 -timeout=1h -parallel=$(or $(PARALLEL),4) -v -run '$(TESTS)' ./...

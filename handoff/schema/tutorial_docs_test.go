@@ -47,7 +47,7 @@ func TestTutorialIsTrue(t *testing.T) {
 
 	var code strings.Builder
 
-	for _, name := range []string{"tutorial_test.go", "tutorial_docs_test.go", "../../test/service/evolve_guide_test.go"} {
+	for _, name := range []string{"tutorial_test.go", "tutorial_docs_test.go", "../../test/scenario/service/evolve_guide_test.go"} {
 		b, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

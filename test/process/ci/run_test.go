@@ -1,0 +1,122 @@
+//go:build programs && linux
+
+package ci_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
+	t.Parallel()
+
+	const install = "apt-get install -y --no-install-recommends "
+
+	for section, want := range map[string][]string{
+		"lint":      {"make lint"},
+		"tests":     {"make test"},
+		"race":      {install + "gcc libc6-dev", "make race SEED=1 PKG=./test/search/swarm"},
+		"redis":     {install + "redis-server", "make redis"},
+		"container": {install + "docker-compose", "dockerd", "make container"},
+	} {
+		t.Run(section, func(t *testing.T) {
+			t.Parallel()
+
+			m := newMachine(t, nil)
+			m.stubTools("none")
+
+			if output, ok := m.run("bash", ".ci/run", section); !ok {
+				t.Errorf("the script failed:\n%s", output)
+			}
+
+			if diff := cmp.Diff(want, m.called("apt-get install", "dockerd", "make")); diff != "" {
+				t.Errorf("calls (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestScriptEndsAtAFailedEarlyCheck(t *testing.T) {
+	t.Parallel()
+
+	for _, script := range []string{".ci/run", ".ci/check"} {
+		for _, target := range []string{"build", "lint", "api"} {
+			t.Run(script+" "+target, func(t *testing.T) {
+				t.Parallel()
+
+				m := newMachine(t, nil)
+				m.stubTools(target)
+
+				if output, ok := m.run("bash", script); ok || !strings.Contains(output, "FAILED: "+target) {
+					t.Errorf("the script succeeded, or does not name the section:\n%s", output)
+				}
+
+				calls := m.called("apt-get", "dockerd", "make")
+				if early := m.called("make build", "make lint", "make api", "make tidy"); !slices.Equal(calls, early) {
+					t.Errorf("the calls are %q, want only the early checks", calls)
+				}
+			})
+		}
+	}
+}
+
+func TestScriptEndsWithTheFailedAssertions(t *testing.T) {
+	t.Parallel()
+
+	const failure = "    a_test.go:7: the assertion\n"
+
+	m := newMachine(t, map[string]string{"output": "=== RUN   TestA\n" + failure + "--- FAIL: TestA (1.00s)\n=== CONT  TestB\n" +
+		strings.Repeat("    b_test.go:9: progress\n", 100) + "--- PASS: TestB (2.00s)\n"})
+	m.stub("go", "")
+	m.stub("make", "cat output; exit 1")
+
+	output, _ := m.run("bash", ".ci/run", "tests")
+	if want := "=== tests:\n" + failure + "--- FAIL: TestA (1.00s)\nFAILED: tests"; !strings.Contains(output, want) {
+		t.Errorf("the output lacks %q:\n%s", want, output)
+	}
+}
+
+func TestScriptRefusesAnUnknownSectionAtOnce(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stubTools("none")
+
+	output, ok := m.run("bash", ".ci/run", "lint", "lnit")
+	if calls := m.called("make"); ok || !strings.Contains(output, "has no section 'lnit'") || len(calls) > 0 {
+		t.Errorf("the script called %q and printed:\n%s", calls, output)
+	}
+}
+
+// After the tests of a check have failed, its next section starts both scripts.
+func TestScriptIsNotDisturbedByAnother(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stub("go", "")
+	m.stub("make", `[ $1 != test ] || exit 1; [ $1 != race ] || { bash .ci/run lint; bash .ci/check 2>again; true; }`)
+
+	output, ok := m.run("bash", ".ci/check")
+	if ok || !strings.Contains(output, "FAILED: tests (") {
+		t.Errorf("the check succeeded, or reports other failures than that of the tests:\n%s", output)
+	}
+
+	if again, _ := m.run("cat", "again"); !strings.Contains(again, "already running") {
+		t.Errorf("the second check printed %q, want a refusal", again)
+	}
+}
+
+func TestScriptIgnoresTheCallersSelection(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stub("go", "")
+	m.stub("make", `[ -z "$PKG$MAKEFLAGS" ]`)
+
+	if output, ok := m.run("env", "PKG=./a", "MAKEFLAGS=PKG=./a", "bash", ".ci/check"); !ok {
+		t.Errorf("a section got the caller's packages:\n%s", output)
+	}
+}
