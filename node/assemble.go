@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/calls/presence"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
@@ -16,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/parking"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/pending"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
 	"github.com/segue-cluster/segue/node/internal/operate/health"
 	"github.com/segue-cluster/segue/node/internal/operate/metrics"
@@ -26,7 +26,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/statescan"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
 	"github.com/segue-cluster/segue/node/internal/process/unpark"
-	"github.com/segue-cluster/segue/node/internal/release/trial"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
 	"github.com/segue-cluster/segue/node/internal/storage/coldstart"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 	"github.com/segue-cluster/segue/node/internal/storage/persist"
@@ -53,7 +53,7 @@ func (n *Node) assemble(dir *checkpoint.Dir, target store.Store) {
 // assembleHost builds the parts that most components share, and the host.
 func (n *Node) assembleHost() {
 	n.metrics = metrics.New()
-	n.admission = admission.NewGate(n.cfg.Release, n.log)
+	n.readiness = readiness.NewLatch(n.cfg.Release, n.log)
 	n.lifecycle = &lifecycle.State{
 		Cluster: n.cluster,
 		Clock:   n.cfg.Clock,
@@ -97,7 +97,7 @@ func (n *Node) assembleHost() {
 // assemblePlugins builds the components that extend the host.
 func (n *Node) assemblePlugins() {
 	n.stats = turnstats.New(n.host, n.kinds, n.cluster.Shards, n.cfg.Clock, n.log)
-	n.trials = trial.NewRunner(n.host, n.kinds, n.images)
+	n.replays = replay.NewRunner(n.host, n.kinds, n.images)
 	n.operator = &operator.Service{
 		Kinds:  n.kinds.Kinds,
 		Images: n.images,
@@ -106,7 +106,7 @@ func (n *Node) assemblePlugins() {
 		Fetch:  n.peers.FetchInTurn,
 		Memory: n.memory.Requests,
 	}
-	n.turnGate = repack.NewGate(n.memory, n.kinds.Kinds)
+	n.limiter = repack.NewLimiter(n.memory, n.kinds.Kinds)
 	n.packer = &repack.Packer{Host: n.host, Memory: n.memory, Eager: n.cfg.PackIdle, Started: n.lifecycle.Started}
 	n.checker = &statescan.Checker{Host: n.host, Log: n.log, Started: n.lifecycle.Started}
 	n.deferred = &health.Deferred{StillDue: n.host.StillDue}
@@ -161,7 +161,7 @@ func (n *Node) assembleStorage(dir *checkpoint.Dir, target store.Store) {
 			Kinds:     n.kinds.Kinds,
 			Images:    n.images,
 			Lifecycle: n.lifecycle,
-			Admission: n.admission,
+			Readiness: n.readiness,
 			Store:     n.storage.writer,
 			Log:       n.log,
 		})
@@ -266,7 +266,7 @@ func (n *Node) assembleDataPlane() {
 		Fatal:          n.fatal,
 		Outboxes:       n.surveyor.Latest,
 		Blocked:        n.rescuer.Blocked,
-		Limits:         n.turnGate.Limits(n.host.LimitsOf),
+		Limits:         n.limiter.Limits(n.host.LimitsOf),
 	}
 	n.drainer = &shutdown.Drainer{
 		Name:           n.name,

@@ -142,7 +142,7 @@ func Watch[R any](ctx context.Context, n *Node, address string, message any) ite
 func subscribe[R any](ctx context.Context, n *Node, addr segue.Address, h *kind.Handler, message any) iter.Seq2[R, error] {
 	var w *watch.Subscription
 
-	err := n.host.RefuseTrial(ctx)
+	err := n.host.RefuseReplay(ctx)
 	if err == nil {
 		w, err = n.watches.Subscribe(addr, h)
 	}

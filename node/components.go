@@ -12,7 +12,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/calls/presence"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -22,6 +21,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/parking"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/pending"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/operate/api"
 	"github.com/segue-cluster/segue/node/internal/operate/backup"
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
@@ -40,9 +40,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
 	"github.com/segue-cluster/segue/node/internal/release/routestats"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
-	"github.com/segue-cluster/segue/node/internal/release/trial"
 	"github.com/segue-cluster/segue/node/internal/storage/coldstart"
 	"github.com/segue-cluster/segue/node/internal/storage/persist"
 	"github.com/segue-cluster/segue/node/internal/storage/recall"
@@ -63,7 +63,7 @@ type components struct {
 
 	// Built by [Node.assembleHost].
 	metrics   *metrics.Metrics
-	admission *admission.Gate
+	readiness *readiness.Latch
 	lifecycle *lifecycle.State
 	peers     *peer.Client
 	catalogs  *peer.Catalogs
@@ -76,9 +76,9 @@ type components struct {
 
 	// Built by [Node.assemblePlugins].
 	stats    *turnstats.Stats
-	trials   *trial.Runner
+	replays  *replay.Runner
 	operator *operator.Service
-	turnGate *repack.Gate
+	limiter  *repack.Limiter
 	packer   *repack.Packer
 	checker  *statescan.Checker
 	deferred *health.Deferred
@@ -139,7 +139,7 @@ func (n *Node) profile() ownership.Profile {
 	p.Parked = n.unpark.Count()
 	p.LowMemory = len(n.kinds.Kinds) > 0 && n.memory.Headroom() != nil
 	p.MemoryPercent = int(n.memory.Level() / 10 * 10) // rounded, because each change is sent to the leader
-	n.admission.Describe(&p)
+	n.readiness.Describe(&p)
 	n.guard.Describe(&p)
 
 	if w := n.storage.writer; w != nil {

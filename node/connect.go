@@ -16,7 +16,7 @@ import (
 func (n *Node) connect() {
 	n.host.Hooks = n.hostHooks()
 	n.host.Observe(n.stats.Observer())
-	n.host.Observe(n.trials.Observer())
+	n.host.Observe(n.replays.Observer())
 	n.host.Observe(n.packer.Observer())
 	n.host.Observe(presence.Observer(n.host, n.kinds.Kinds))
 	n.host.Observe(timerObserver(n.gates.Meter))
@@ -71,9 +71,9 @@ func (n *Node) connect() {
 // hostHooks returns the host's callbacks into the components above it.
 func (n *Node) hostHooks() host.Hooks {
 	h := host.Hooks{
-		AdmitTurn:          n.turnGate.AdmitTurn,
-		Arrived:            n.turnGate.Arrived,
-		Created:            n.turnGate.Created,
+		AdmitTurn:          n.limiter.AdmitTurn,
+		Arrived:            n.limiter.Arrived,
+		Created:            n.limiter.Created,
 		Token:              n.plane.Token,
 		OutboxReady:        n.messages.Notify,
 		RetryTimers:        n.retries.Notify,
@@ -86,7 +86,7 @@ func (n *Node) hostHooks() host.Hooks {
 		SuspectActivation:  n.probation.Suspect,
 		CrashMarker:        n.probation.Marker,
 		Everywhere:         n.everywhere,
-		InTrial:            n.trials.Intercept,
+		InReplay:           n.replays.Intercept,
 		ActivationDisabled: n.metrics.Dropped.WithLabelValues(metrics.DroppedActivation).Inc,
 		Failed:             n.metrics.ObserveFailure,
 		Durable:            n.storage.durableKinds(),

@@ -70,7 +70,7 @@ func followTopic[E any](
 	return func(yield func(stream.Item[E], error) bool) {
 		from, badCursor := eventlog.ParseCursor(after)
 
-		err := errors.Join(badTopic, badCursor, n.host.RefuseTrial(ctx))
+		err := errors.Join(badTopic, badCursor, n.host.RefuseReplay(ctx))
 		if err != nil {
 			yield(stream.Item[E]{}, err)
 

@@ -78,7 +78,7 @@ func (n *Node) statusLine() string {
 		return strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 
-	if err := n.admission.Err(); err != nil && !n.lifecycle.Draining.Load() {
+	if err := n.readiness.Err(); err != nil && !n.lifecycle.Draining.Load() {
 		return strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 

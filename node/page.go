@@ -51,7 +51,7 @@ func (q QueryHandle[S, M, R]) Page(ctx context.Context, n *Node, keys KeyRange, 
 
 	_, _, err := q.resolve(n, "any")
 
-	err = errors.Join(err, n.host.RefuseTrial(ctx))
+	err = errors.Join(err, n.host.RefuseReplay(ctx))
 	if err != nil {
 		return Page[R]{}, err
 	}

@@ -53,7 +53,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodRehearse:    peer.Handle(n.preflight.ServeRehearse),
 		peer.MethodDryRun:      peer.HandleFrom(n.preflight.ServeDryRun),
 		peer.MethodAnswers:     peer.Handle(n.preflight.ServeAnswers),
-		peer.MethodTrial:       peer.HandleFrom(n.preflight.ServeTrial),
+		peer.MethodReplay:      peer.HandleFrom(n.preflight.ServeReplay),
 		peer.MethodMeasure:     peer.Handle(n.preflight.ServeMeasure),
 		peer.MethodUnmeasured:  peer.Handle(n.preflight.ServeUnmeasured),
 		peer.MethodRecall:      peer.Handle(n.recall.Serve),

@@ -144,15 +144,15 @@ func (n *Node) run(ctx context.Context) error {
 	}
 
 	var (
-		by                    time.Time // the deadline of the drain
-		undrained, unadmitted error
+		by                 time.Time // the deadline of the drain
+		undrained, unready error
 	)
 
 	select {
 	case <-ctx.Done():
 		n.spareFiles.release()
 
-		unadmitted = n.health.NeverAdmitted()
+		unready = n.health.NeverReady()
 
 		leave()
 
@@ -170,7 +170,7 @@ func (n *Node) run(ctx context.Context) error {
 	retained := n.releaseState()
 	close(errs)
 
-	return runError(base, errs, errors.Join(undrained, unadmitted, retained), stuck)
+	return runError(base, errs, errors.Join(undrained, unready, retained), stuck)
 }
 
 // releaseState retains what only the memory of a stopped node has, and then closes its sockets and stores.

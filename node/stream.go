@@ -112,7 +112,7 @@ func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {
 	}
 
 	log := def.Log(state).(*eventlog.Log[E])
-	// A trial compares the resulting states of two releases. Omit the epoch, time and size and trim nothing, so
+	// A replay compares the resulting states of two releases. Omit the epoch, time and size and trim nothing, so
 	// that only the events can differ.
 	if turn.OnCopy() {
 		log.Append(event, eventlog.Stamp{}, eventlog.Retention{})

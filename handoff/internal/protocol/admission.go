@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// A gate keeps a new owner from serving until [coverage.Admit] has judged its copy. See docs/internals/admission.md.
-type gate struct {
+// An admission keeps a new owner from serving until [coverage.Admit] has judged its copy. See docs/internals/admission.md.
+type admission struct {
 	shut bool
 
 	saved    *Saved           // the checkpoint for the log entry that is being applied
@@ -30,14 +30,14 @@ func Opened(r *Replica) bool {
 		}
 	}
 
-	return r.owner() && r.role != Idle && !r.gate.shut && r.accounted() && !r.losses.unlisted && len(r.losses.unrecorded) == 0
+	return r.owner() && r.role != Idle && !r.admission.shut && r.accounted() && !r.losses.unlisted && len(r.losses.unrecorded) == 0
 }
 
 // stated returns what the copy in memory holds and lacks.
 func (r *Replica) stated() coverage.Coverage {
 	c := coverage.Coverage{
-		Keys: r.census, Lacks: slices.Concat(r.apartNames(), r.gate.deferred.Missing),
-		Unlisted: r.gate.deferred.Unlisted, Lost: r.losses.names(), Position: r.position,
+		Keys: r.census, Lacks: slices.Concat(r.apartNames(), r.admission.deferred.Missing),
+		Unlisted: r.admission.deferred.Unlisted, Lost: r.losses.names(), Position: r.position,
 	}
 
 	if r.disk.apart != (segue.Address{}) {
@@ -91,7 +91,7 @@ func (r *Replica) apartNames() (names []string) {
 func (r *Replica) judge(stated *coverage.Coverage, found coverage.Found) coverage.Verdict {
 	// The leader's count is in the log only until the heir restarts. It leaves out the marks of lost processes.
 	marked := r.view.Recovered && r.view.Unaccepted && !r.view.Lossy && !r.cfg.Apart
-	empty := r.view.Known == 0 && (r.gate.saved == nil || r.gate.saved.Unused) && !marked
+	empty := r.view.Known == 0 && (r.admission.saved == nil || r.admission.saved.Unused) && !marked
 
 	return coverage.Admit(coverage.Log{Quarantined: r.apartNames(), Recovered: r.view.Recovered, Empty: empty}, stated, found)
 }
@@ -104,7 +104,7 @@ func (r *Replica) admitSuccessor(former *view.View, at Moment, out *Effects) {
 
 	r.acquire()
 
-	if r.gate.saved != nil {
+	if r.admission.saved != nil {
 		r.restore(at, out)
 
 		return
@@ -124,7 +124,7 @@ func (r *Replica) admitSuccessor(former *view.View, at Moment, out *Effects) {
 	r.settleAll(at, out)
 }
 
-// admit carries out a verdict on the copy in memory, and is the only way to open the gate without a load. During a
+// admit carries out a verdict on the copy in memory, and is the only way to open the shard without a load. During a
 // load it defers to the store, which may have what the memory lacks.
 func (r *Replica) admit(v *coverage.Verdict, holder view.Peer, out *Effects) {
 	if v.Outcome == coverage.Wait {
@@ -138,7 +138,7 @@ func (r *Replica) admit(v *coverage.Verdict, holder view.Peer, out *Effects) {
 	switch p := r.procs[r.disk.apart]; {
 	case r.disk.loading != 0:
 		r.dropMissing(v.Missing, out)
-		r.gate.deferred = coverage.Verdict{Missing: v.Missing, Unlisted: v.Unlisted}
+		r.admission.deferred = coverage.Verdict{Missing: v.Missing, Unlisted: v.Unlisted}
 		r.lose(holder, v.Lost, out)
 
 		return
@@ -149,7 +149,7 @@ func (r *Replica) admit(v *coverage.Verdict, holder view.Peer, out *Effects) {
 		r.enforce(v, holder, out)
 	}
 
-	r.gate.shut = false
+	r.admission.shut = false
 
 	// A quarantined process that was taken over from a dead owner cannot rejoin its home shard until its fate is reported.
 	if r.view.Recovered && r.view.Process != (segue.Address{}) && !r.view.Lossy && len(r.losses.unrecorded) == 0 {

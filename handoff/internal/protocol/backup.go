@@ -9,7 +9,7 @@ import (
 
 // Enumerable reports whether this node serves the shard and knows all its processes.
 func Enumerable(r *Replica, at Moment) bool {
-	return (r.role == Owner || r.role == Opening || r.role == Flipping) && at.Lease && !r.gate.shut
+	return (r.role == Owner || r.role == Opening || r.role == Flipping) && at.Lease && !r.admission.shut
 }
 
 // Inventory calls f for every process of an owner, including quarantined and lost ones. A process

@@ -87,7 +87,7 @@ func (r *Replica) declines(out *Effects) bool {
 
 // audit admits an owner's shard again if a process has vanished from it. It precedes every conclusion from absence.
 func (r *Replica) audit(out *Effects) {
-	if !r.owner() || r.gate.shut || r.accounted() {
+	if !r.owner() || r.admission.shut || r.accounted() {
 		return
 	}
 

@@ -104,21 +104,21 @@ type Saved struct {
 
 // Restore is [Replica.Applied] for an entry that gives this node a shard which it has saved. That may be nil.
 func Restore(r *Replica, v view.View, saved *Saved, at Moment, out *Effects) {
-	r.gate.saved = saved
+	r.admission.saved = saved
 	r.Applied(v, at, out)
 
-	if r.gate.saved != nil && r.role == Owner { // it was the owner already
+	if r.admission.saved != nil && r.role == Owner { // it was the owner already
 		r.restore(at, out)
 	}
 
-	r.gate.saved = nil
+	r.admission.saved = nil
 }
 
 // restore installs the checkpointed processes and admits the shard.
 func (r *Replica) restore(at Moment, out *Effects) {
 	var found coverage.Found
 
-	stated := r.gate.saved.Coverage
+	stated := r.admission.saved.Coverage
 	stated.Lacks = slices.Clone(stated.Lacks)
 	r.position = r.position.Latest(stated.Position)
 	ended := slices.Sorted(slices.Values(stated.Ended))
@@ -127,8 +127,8 @@ func (r *Replica) restore(at Moment, out *Effects) {
 		stated.Unlisted = coverage.NotReceived // the node inherited the shard as the target of a session that it never saw
 	}
 
-	for i := range r.gate.saved.Processes {
-		k := &r.gate.saved.Processes[i]
+	for i := range r.admission.saved.Processes {
+		k := &r.admission.saved.Processes[i]
 		found.Keys.Add(k.Process)
 
 		if k.Record.Bytes == nil {
@@ -154,7 +154,7 @@ func (r *Replica) restore(at Moment, out *Effects) {
 	}
 
 	verdict := r.judge(&stated, found)
-	r.gate.saved = nil
+	r.admission.saved = nil
 	r.admit(&verdict, FormerOwner(r), out)
 	r.settleAll(at, out)
 }

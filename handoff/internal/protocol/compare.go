@@ -58,7 +58,7 @@ func Audit(r *Replica, out *Effects) bool {
 // because a mirror that ends retains its copy only for a recorded loss.
 func Compare(r *Replica, out *Effects) {
 	// In a swap, the mirror runs turns whose results travel on another stream.
-	if !r.mirror.inSync() || (r.role != Owner && !r.session.Pair) || r.gate.shut || !Audit(r, out) {
+	if !r.mirror.inSync() || (r.role != Owner && !r.session.Pair) || r.admission.shut || !Audit(r, out) {
 		return
 	}
 

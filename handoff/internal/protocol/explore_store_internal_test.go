@@ -122,7 +122,7 @@ func (w *world) seedStore() {
 	r, d := w.rep[nodeA], w.disk(nodeA)
 	r.disk.writes = nil
 	r.disk.loading = 0
-	r.gate = gate{}
+	r.admission = admission{}
 	r.disk.complete = true
 	d.marker = MarkerComplete
 	d.fences[0] = r.view.Epoch

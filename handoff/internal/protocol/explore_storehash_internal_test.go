@@ -59,7 +59,7 @@ func (e *encoder) writes(x int, writes []Write) {
 
 func (e *encoder) storedCopy(x int, r *Replica) {
 	c := &r.disk
-	e.flags(c.loading != 0, c.complete, c.peerStores, r.gate.deferred.Unlisted != "", c.current)
+	e.flags(c.loading != 0, c.complete, c.peerStores, r.admission.deferred.Unlisted != "", c.current)
 	e.flags(c.peerDiffers, c.private, c.rewound, c.covered.written, c.covered.counted)
 	e.epoch(x, r.cfg.Shard, c.epoch)
 

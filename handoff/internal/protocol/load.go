@@ -28,7 +28,7 @@ func (r *Replica) acquire() {
 func (r *Replica) load(from view.Peer) {
 	r.turns++
 	r.disk.loading = r.turns
-	r.gate.shut = true
+	r.admission.shut = true
 	r.disk.covered = summary{}
 	r.disk.complete = false
 	r.disk.unsynced = false
@@ -79,15 +79,15 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	}
 
 	verdict := r.judgeLoaded(l, damaged)
-	r.gate.deferred = coverage.Verdict{}
+	r.admission.deferred = coverage.Verdict{}
 	r.enforce(&verdict, FormerOwner(r), out)
 
 	r.disk.current = false
 	r.disk.complete = whole
 
 	// Writing to the store before the log has the losses could erase their only evidence.
-	r.gate.awaiting = len(r.losses.unrecorded) > 0
-	if !r.gate.awaiting {
+	r.admission.awaiting = len(r.losses.unrecorded) > 0
+	if !r.admission.awaiting {
 		r.endLoad(at, out)
 	}
 }
@@ -95,7 +95,7 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 // endLoad opens a shard that was read from the store and judged.
 func (r *Replica) endLoad(at Moment, out *Effects) {
 	r.disk.loading = 0
-	r.gate = gate{}
+	r.admission = admission{}
 	r.audit(out)
 
 	if !r.disk.complete && len(r.disk.saving) > 0 {

@@ -115,7 +115,7 @@ func Recorded(r *Replica, at Moment, out *Effects) {
 
 	r.losses = losses{unlisted: r.losses.unlisted && !r.view.Lossy}
 
-	if r.gate.awaiting {
+	if r.admission.awaiting {
 		r.endLoad(at, out)
 	}
 

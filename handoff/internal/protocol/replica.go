@@ -128,9 +128,9 @@ type Replica struct {
 	unmovable   map[segue.Address]string // why a process cannot go to the last target
 	quarantined map[segue.Address]bool   // processes that the log has taken out of the shard
 
-	census coverage.Census // of the existing processes; see census.go
-	gate   gate
-	losses losses
+	census    coverage.Census // of the existing processes; see census.go
+	admission admission
+	losses    losses
 
 	position coverage.Position // the last write that the copy in memory has
 	copiedAt uint64            // mirror, target: the Raft index of the last view before it took this role
@@ -202,11 +202,11 @@ func (r *Replica) become(q Role) {
 
 	if q == Idle || q == Forwarding || r.role == Forwarding {
 		r.census, r.position = coverage.Census{}, coverage.Position{}
-		r.gate = gate{saved: r.gate.saved}
+		r.admission = admission{saved: r.admission.saved}
 		r.losses.unlisted = false
 	}
 
-	r.gate.shut = r.gate.shut || (q == Owner && !r.role.source())
+	r.admission.shut = r.admission.shut || (q == Owner && !r.role.source())
 	r.role = q
 	r.passive.heldUntil = 0
 	r.passive.fetch, r.passive.bytes = 0, 0

@@ -128,7 +128,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 
 // unavailable says why no request for a process can be taken now, or "". The process may be nil.
 func (r *Replica) unavailable(p *process, birth Mode, at Moment) (code segue.Code, why string) {
-	loading := r.gate.shut || (p != nil && p.work == workLoad)
+	loading := r.admission.shut || (p != nil && p.work == workLoad)
 
 	switch {
 	case loading && at.Fault != "":

@@ -306,7 +306,7 @@ func (e *siteEncoder) admission(r *Replica) {
 	e.coverage(new(r.stated()))
 	e.position(r.position)
 	e.num(int(r.role), len(r.losses.unrecorded), len(r.unmovable), len(r.procs))
-	e.flags(r.gate.shut, r.gate.awaiting, r.losses.unlisted, r.losses.overtaken, r.disk.complete, r.disk.current)
+	e.flags(r.admission.shut, r.admission.awaiting, r.losses.unlisted, r.losses.overtaken, r.disk.complete, r.disk.current)
 	e.flags(r.target.whole, r.target.upToDate, r.target.claimed, r.mirror.synced, r.mirror.lost)
 
 	for _, p := range r.sorted() {

@@ -172,7 +172,7 @@ func (s *site) replicaSteps(x int, add func(name string, do func(s *site))) {
 			}
 		}
 
-		if r.owner() && !r.gate.shut && !r.accounted() { // as it does for a call to an absent process
+		if r.owner() && !r.admission.shut && !r.accounted() { // as it does for a call to an absent process
 			add("counts its processes", func(s *site) { s.on(x, id, func(r *Replica, _ Moment, out *Effects) { r.audit(out) }) })
 		}
 	}

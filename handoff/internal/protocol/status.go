@@ -12,7 +12,7 @@ func Destination(r *Replica) (to view.Peer, pair bool) {
 	v := &r.view
 
 	switch {
-	case r.role != Owner, r.gate.shut, !r.disk.movable(), len(r.losses.unrecorded) > 0:
+	case r.role != Owner, r.admission.shut, !r.disk.movable(), len(r.losses.unrecorded) > 0:
 	case v.Assigned != (view.Peer{}) && v.Assigned != r.cfg.Self && !v.Held:
 		return v.Assigned, false
 	case v.AssignedMirror != (view.Peer{}) && v.AssignedMirror != r.cfg.Self && v.MirrorSession == 0:

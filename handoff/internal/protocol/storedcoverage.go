@@ -77,7 +77,7 @@ func (r *Replica) judgeLoaded(l *Loaded, damaged []string) coverage.Verdict {
 	stated.Lost = slices.Concat(stated.Lost, damaged)
 
 	if l.Marker != MarkerComplete { // the store cannot make up for what the memory lacks
-		stated.Lacks, stated.Unlisted = slices.Concat(stated.Lacks, r.gate.deferred.Missing), r.gate.deferred.Unlisted
+		stated.Lacks, stated.Unlisted = slices.Concat(stated.Lacks, r.admission.deferred.Missing), r.admission.deferred.Unlisted
 	}
 
 	stated.Lacks = slices.DeleteFunc(slices.Clone(stated.Lacks), func(name string) bool {

@@ -96,7 +96,7 @@ func (r *Replica) mayStart(p *process, at Moment) bool {
 
 		unrecorded := len(r.losses.unrecorded) > 0 && r.losses.holdBack(p)
 
-		return r.serves(at) && !r.gate.shut && !unrecorded && !swapping && (!at.Full || !r.followed(p))
+		return r.serves(at) && !r.admission.shut && !unrecorded && !swapping && (!at.Full || !r.followed(p))
 	case Exec:
 		return !p.nacked && !at.Full
 	case None, Delegated, Mirror:

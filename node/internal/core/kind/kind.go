@@ -36,7 +36,7 @@ type Kind struct {
 	Snapshot    bool                // the state is saved before each turn that may change it
 	NonBlocking bool                // a local caller may run a turn on its own goroutine
 	KeepDecoded bool                // idle states are not packed
-	Pure        bool                // handlers have no outside effects, so trials may run writes too
+	Pure        bool                // handlers have no outside effects, so replays may run writes too
 	PureLoader  bool                // Load may run in a rehearsal
 	HasInit     bool                // Init is not the default
 	InitChanges []Change            // how Init and Load may differ between releases; Handler is empty

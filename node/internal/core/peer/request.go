@@ -43,7 +43,7 @@ const (
 	MethodStored                        // count its processes that are stored in older schema versions
 	MethodOutboxes                      // list the messages that its processes can still resend
 	MethodAnswers                       // rehearse as for MethodRehearse, and also compare behavior
-	MethodTrial                         // run handlers on copies of processes
+	MethodReplay                        // run handlers on copies of processes
 	MethodStranded                      // count its timers and messages for which a release has no handler
 	MethodLoad                          // report its write rate and the cost of a rollout
 	MethodFaultCounts                   // record the sender's number of faulty processes

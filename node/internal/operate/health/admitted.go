@@ -26,9 +26,9 @@ func (h *Checker) Admitted() []httpapi.Check {
 	return h.Live()
 }
 
-// NeverAdmitted returns an error if [Checker.Admitted] was probed and has always failed. An orchestrator
+// NeverReady returns an error if [Checker.Admitted] was probed and has always failed. An orchestrator
 // would take a clean exit of such a node for success, and go on to stop the old release.
-func (h *Checker) NeverAdmitted() error {
+func (h *Checker) NeverReady() error {
 	if h.admitted.Load() || !h.refused.Load() {
 		return nil
 	}

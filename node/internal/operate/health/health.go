@@ -11,10 +11,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/text/remedy"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 )
 
@@ -23,7 +23,7 @@ type Checker struct {
 	Cluster   *cluster.Cluster
 	Kinds     map[string]*kind.Kind // by name, without aliases
 	Memory    *memlimit.Governor
-	Admission *admission.Gate
+	Readiness *readiness.Latch
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
 	Fitness   *durable.Fitness
@@ -89,9 +89,9 @@ func (h *Checker) ReadyForHandoff() []httpapi.Check {
 }
 
 func (h *Checker) compatible() httpapi.Check {
-	err := h.Admission.Err()
+	err := h.Readiness.Err()
 
-	return httpapi.Check{Name: "compatible", Err: err, Pending: errors.As(err, new(admission.PendingError))}
+	return httpapi.Check{Name: "compatible", Err: err, Pending: errors.As(err, new(readiness.PendingError))}
 }
 
 func (h *Checker) withStorage(check func(*durable.Writer) error, checks []httpapi.Check) []httpapi.Check {

@@ -18,7 +18,7 @@ type callScope struct {
 	callers  string    // the chain of processes that wait for this handler, to detect call cycles
 	deadline time.Time // zero for none
 	closed   atomic.Bool
-	trial    bool        // the handler runs on a copy, and must not call
+	replay   bool        // the handler runs on a copy, and must not call
 	called   atomic.Bool // the handler has attempted a call on a copy
 }
 
@@ -74,8 +74,8 @@ func (t *Turn) close() {
 // and any call of a handler on a [Copy].
 func (h *Host) Inherit(ctx context.Context, to segue.Address) (callers string, deadline time.Time, err error) {
 	s, ok := ctx.Value(scopeKey{}).(*callScope)
-	if h.fromTrial(s) {
-		return "", time.Time{}, errTrialCall
+	if h.fromReplay(s) {
+		return "", time.Time{}, errReplayCall
 	}
 
 	if !ok || s.closed.Load() {
@@ -94,4 +94,6 @@ func (h *Host) Inherit(ctx context.Context, to segue.Address) (callers string, d
 func chainLink(addr segue.Address) string { return "\n" + strconv.Quote(addr.String()) }
 
 // OnCopy implements [kind.Turn].
-func (t *Turn) OnCopy() bool { return t.extras != nil && t.extras.scope != nil && t.extras.scope.trial }
+func (t *Turn) OnCopy() bool {
+	return t.extras != nil && t.extras.scope != nil && t.extras.scope.replay
+}

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
-var errTrialCall = fmt.Errorf("a handler that runs on a rehearsal's copy cannot reach other processes: %w", segue.ErrRefused)
+var errReplayCall = fmt.Errorf("a handler that runs on a rehearsal's copy cannot reach other processes: %w", segue.ErrRefused)
 
 // A Copy is the input of a turn whose effects are returned instead of applied.
 type Copy struct {
@@ -54,7 +54,7 @@ func (h *Host) RunOnCopy(c *Copy) CopyResult {
 	}
 
 	x := &turnExtras{
-		log: slog.New(slog.DiscardHandler), rand: rand.New(rand.NewPCG(c.Seed, 0)), scope: &callScope{addr: p.Addr, trial: true},
+		log: slog.New(slog.DiscardHandler), rand: rand.New(rand.NewPCG(c.Seed, 0)), scope: &callScope{addr: p.Addr, replay: true},
 	}
 	t := &Turn{h: h, p: p, state: p.State, reads: c.Handler.Query, now: c.Now, extras: x}
 
@@ -77,30 +77,30 @@ func (h *Host) RunOnCopy(c *Copy) CopyResult {
 	return res
 }
 
-// TrialContext returns a context whose calls are refused, and a function that reports whether there was one.
-func TrialContext(ctx context.Context, addr segue.Address) (_ context.Context, called func() bool) {
-	s := &callScope{addr: addr, trial: true}
+// ReplayContext returns a context whose calls are refused, and a function that reports whether there was one.
+func ReplayContext(ctx context.Context, addr segue.Address) (_ context.Context, called func() bool) {
+	s := &callScope{addr: addr, replay: true}
 
 	return context.WithValue(ctx, scopeKey{}, s), s.called.Load
 }
 
-// RefuseTrial returns an error if the caller is a handler in a trial.
-func (h *Host) RefuseTrial(ctx context.Context) error {
-	if s, _ := ctx.Value(scopeKey{}).(*callScope); h.fromTrial(s) {
-		return errTrialCall
+// RefuseReplay returns an error if the caller is a handler in a replay.
+func (h *Host) RefuseReplay(ctx context.Context) error {
+	if s, _ := ctx.Value(scopeKey{}).(*callScope); h.fromReplay(s) {
+		return errReplayCall
 	}
 
 	return nil
 }
 
-// fromTrial reports whether a call comes from a trial, and if so records the attempt. It checks the scope from the
+// fromReplay reports whether a call comes from a replay, and if so records the attempt. It checks the scope from the
 // call's context, which may be nil, and then the goroutine, because a handler may use another context.
-func (h *Host) fromTrial(s *callScope) bool {
-	if s != nil && s.trial {
+func (h *Host) fromReplay(s *callScope) bool {
+	if s != nil && s.replay {
 		s.called.Store(true)
 
 		return true
 	}
 
-	return h.InTrial != nil && h.InTrial()
+	return h.InReplay != nil && h.InReplay()
 }

@@ -5,8 +5,8 @@
 //
 // Anything else is a package of its own, which plugs in by one of these:
 //
-//   - An [Observer] follows turns, as packages turnstats and trial do.
+//   - An [Observer] follows turns, as packages turnstats and replay do.
 //   - A [Command] reads or replaces one [Process] in a turn, as those of package operator do.
 //   - [Host.Entries] and [Host.Inspect] read states outside turns, for package statescan.
-//   - [Host.RunOnCopy] runs a handler without effects, for package trial.
+//   - [Host.RunOnCopy] runs a handler without effects, for package replay.
 package host

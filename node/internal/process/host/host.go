@@ -106,8 +106,8 @@ type Hooks struct {
 
 	// Everywhere reports whether all nodes that can own shards define a message; optional.
 	Everywhere func(kindName, message string) bool
-	// InTrial reports whether the calling goroutine runs a handler on a copy, and so must not call; optional.
-	InTrial func() bool
+	// InReplay reports whether the calling goroutine runs a handler on a copy, and so must not call; optional.
+	InReplay func() bool
 	// Span begins the span of a turn whose caller has one.
 	Span func(caller string, t *Turn, message string) Span
 	// Recall fetches one version of a process's record from its mirror.

@@ -14,7 +14,7 @@ const (
 	// Noise is a difference that also occurs between runs of one release. Runs of a random handler sometimes agree
 	// by chance, so a field counts as noise if its [Finding].Noisy is at least this many times its Differs.
 	noiseRatio = 100
-	// A difference is confirmed by repeating its trial. After this many confirmations without any noise, further
+	// A difference is confirmed by repeating its replay. After this many confirmations without any noise, further
 	// differences in the field count without being repeated.
 	establishedAfter = 20
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 )
 
@@ -45,16 +45,16 @@ const (
 
 // A Decision is the result of [Decide].
 type Decision struct {
-	Hold   admission.Hold // zero if the node may turn ready
+	Hold   readiness.Hold // zero if the node may turn ready
 	Action Action
 }
 
 func hold(action Action, format string, args ...any) Decision {
-	return Decision{Hold: admission.Hold{Reason: fmt.Sprintf(format, args...)}, Action: action}
+	return Decision{Hold: readiness.Hold{Reason: fmt.Sprintf(format, args...)}, Action: action}
 }
 
 func reject(format string, args ...any) Decision {
-	return Decision{Hold: admission.Hold{Reason: fmt.Sprintf(format, args...), Rejected: true}}
+	return Decision{Hold: readiness.Hold{Reason: fmt.Sprintf(format, args...), Rejected: true}}
 }
 
 // Decide returns whether a node may turn ready and what it should do for its release.
@@ -74,7 +74,7 @@ func Decide(v *View) Decision {
 		// After an undo, stay unready while a hook is due. Otherwise the orchestrator could stop the last node of
 		// the undone release before that node has run its after_rollback hook.
 		if last := lastEffective(t); last != nil && last.Undoes != 0 && last.Revision > v.Settled {
-			return Decision{Hold: admission.Hold{Reason: hooks.Busy(t)}}
+			return Decision{Hold: readiness.Hold{Reason: hooks.Busy(t)}}
 		}
 
 		return Decision{}

@@ -18,8 +18,8 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 )
 
 const (
@@ -44,7 +44,7 @@ type Driver struct {
 	Policy    Policy
 	Cluster   *cluster.Cluster
 	Lifecycle *lifecycle.State
-	Admission *admission.Gate
+	Readiness *readiness.Latch
 	Backend   Backend
 	Judgement func() rollout.Judgement
 	Stored    func() string              // returns [View].Stored; optional
@@ -83,7 +83,7 @@ func (s *stopwatch[T]) observe(value T) time.Duration {
 }
 
 // Review returns why the node may not turn ready yet.
-func (d *Driver) Review() admission.Hold {
+func (d *Driver) Review() readiness.Hold {
 	decision := d.decide()
 	if decision.Hold.Reason != "" && !decision.Hold.Rejected {
 		decision.Hold.Reason = d.Explain(decision.Hold.Reason)
@@ -190,7 +190,7 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 
 			return cmd, false, err
 		})
-	case !d.Admission.Held():
+	case !d.Readiness.Held():
 		return nil
 	case action == Supersede:
 		return d.advance(ctx, action, func(t *ownership.Table, _ *ownership.Rollout) (ownership.RolloutAdvance, bool, error) {
@@ -257,7 +257,7 @@ func (d *Driver) start(ctx context.Context) error {
 		req, current = d.request(t), t.NextRevision() == next && d.decideOn(t).Action == Start
 	})
 
-	if !current || req.From != from || !d.Admission.Held() || d.Lifecycle.Draining.Load() {
+	if !current || req.From != from || !d.Readiness.Held() || d.Lifecycle.Draining.Load() {
 		return nil
 	}
 

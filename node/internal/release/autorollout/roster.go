@@ -87,7 +87,7 @@ func (d *Driver) keepRoster(ctx context.Context) {
 		)
 
 		changed := d.Cluster.Changed()
-		ready := d.Admission.Err() == nil
+		ready := d.Readiness.Err() == nil
 
 		d.Cluster.Table(func(t *ownership.Table) { stored, wanted = notes.Roster.Read(t), Roster(t, d.Cluster.ID(), ready) })
 

@@ -15,10 +15,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
@@ -35,7 +35,7 @@ type AnswersGuard struct {
 	Release   string
 	Cluster   *cluster.Cluster
 	Host      *host.Host
-	Admission *admission.Gate
+	Readiness *readiness.Latch
 	Lifecycle *lifecycle.State
 	Log       *slog.Logger
 	// Check evaluates the gate before the node turns ready. It is set only if the gate is configured and the node
@@ -71,7 +71,7 @@ func (g *AnswersGuard) Run(ctx context.Context) {
 
 func (g *AnswersGuard) rejectionIn(t *ownership.Table) answers.Rejection {
 	r := answers.RejectionOf(t, g.Release)
-	if r.Revision == 0 || g.Admission.Allowed(g.Release) || (r.Unlisted && g.passed.Load()) {
+	if r.Revision == 0 || g.Readiness.Allowed(g.Release) || (r.Unlisted && g.passed.Load()) {
 		return answers.Rejection{}
 	}
 
@@ -119,11 +119,11 @@ func (g *AnswersGuard) Describe(p *ownership.Profile) {
 }
 
 // Review returns why the node may not turn ready yet. It applies only if Check is set.
-func (g *AnswersGuard) Review() (hold admission.Hold) {
+func (g *AnswersGuard) Review() (hold readiness.Hold) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		switch r := g.rejectionIn(t); {
 		case r.Revision != 0:
-			hold = admission.Hold{Reason: g.explain(&r), Rejected: !r.Unlisted}
+			hold = readiness.Hold{Reason: g.explain(&r), Rejected: !r.Unlisted}
 		case !g.passed.Load() && awaitsComparison(t, g.Release):
 			hold.Reason = "comparing answers with the release that owns the state"
 		}
@@ -158,10 +158,10 @@ func (g *AnswersGuard) RunCheck(ctx context.Context) {
 		return
 	}
 
-	for wait := guardEvery; g.Admission.Err() != nil && clock.Pause(ctx, wait); {
+	for wait := guardEvery; g.Readiness.Err() != nil && clock.Pause(ctx, wait); {
 		wait = guardEvery
 
-		if hold := g.Review(); hold.Reason == "" || hold.Rejected || !g.Admission.Held() {
+		if hold := g.Review(); hold.Reason == "" || hold.Rejected || !g.Readiness.Held() {
 			continue
 		}
 

@@ -15,7 +15,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
-	"github.com/segue-cluster/segue/node/internal/release/trial"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
 
 // The bodies of [peer.MethodAnswers], which is [peer.MethodRehearse] with a comparison of behavior. They are part
@@ -29,7 +29,7 @@ type (
 		Known    []answers.Finding `msgpack:"k"` // the findings so far, from all owners
 		Census   map[string]uint64 `msgpack:"n"` // processes of the whole rehearsal, by kind
 	}
-	// A GivenMessage is a message that an operator supplies for trials, besides those sampled from live traffic.
+	// A GivenMessage is a message that an operator supplies for replays, besides those sampled from live traffic.
 	GivenMessage struct {
 		Kind    string `msgpack:"k"`
 		Handler string `msgpack:"h"`
@@ -48,19 +48,19 @@ type comparer struct {
 	svc     *Checker
 	to      handoff.Peer
 	values  bool
-	given   map[*kind.Handler][]trial.Sample
+	given   map[*kind.Handler][]replay.Sample
 	census  map[string]uint64
 	changes answers.Changes
-	unable  string        // why the other node cannot take part
-	other   TrialResponse // the other release's declared behavior changes and capabilities
+	unable  string         // why the other node cannot take part
+	other   ReplayResponse // the other release's declared behavior changes and capabilities
 
 	kinds map[string]*comparedKind
 	known answers.Tally // findings of the whole rehearsal, including tally
 	tally answers.Tally
 
-	turns     map[segue.Address][]*trial.Turn // turns sampled from live traffic, and not replayed yet
-	confirmed map[fieldOf]uint64              // differences of the batch that are not in the tally yet
-	repeating time.Duration                   // spent in [comparer.confirm]
+	turns     map[segue.Address][]*replay.Turn // turns sampled from live traffic, and not replayed yet
+	confirmed map[fieldOf]uint64               // differences of the batch that are not in the tally yet
+	repeating time.Duration                    // spent in [comparer.confirm]
 }
 
 // A subject is the copy of one process.
@@ -70,9 +70,9 @@ type subject struct {
 	sent   []byte          // the record for the other node
 }
 
-// A comparedTrial is one message to one subject.
-type comparedTrial struct {
-	trial.Trial
+// A comparedReplay is one message to one subject.
+type comparedReplay struct {
+	replay.Replay
 
 	of      *subject
 	handler *comparedHandler
@@ -92,13 +92,13 @@ type comparedTrial struct {
 func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*AnswersResponse, error) {
 	c := &comparer{
 		svc: pf, to: host.DryRunPeer(q.Rehearse.To), values: q.Values, census: q.Census, kinds: map[string]*comparedKind{},
-		known: answers.Tally{Findings: q.Known}, given: map[*kind.Handler][]trial.Sample{}, confirmed: map[fieldOf]uint64{},
+		known: answers.Tally{Findings: q.Known}, given: map[*kind.Handler][]replay.Sample{}, confirmed: map[fieldOf]uint64{},
 	}
 
 	// A request for postponed busy processes needs no sampled turns: the request for their shard has replayed
 	// them.
 	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 {
-		c.turns = pf.Trials.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After) })
+		c.turns = pf.Replays.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After) })
 
 		if r.After == "" {
 			pf.budget.enter(r.Shard)
@@ -111,14 +111,14 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 		}
 	}
 
-	switch a, err := peer.Ask[TrialResponse](ctx, pf.Peers, c.to.Node, peer.MethodTrial, &TrialRequest{}); {
+	switch a, err := peer.Ask[ReplayResponse](ctx, pf.Peers, c.to.Node, peer.MethodReplay, &ReplayRequest{}); {
 	case errors.Is(err, segue.ErrUnsupported):
 		c.unable = "the new release runs a version of Segue that cannot compare answers"
 	case err != nil:
 		return nil, err
 	default:
 		c.other = *a
-		c.changes = answers.InEffect(pf.Trials.Changes(), a.Changes)
+		c.changes = answers.InEffect(pf.Replays.Changes(), a.Changes)
 	}
 
 	a, err := pf.rehearseSlice(ctx, &q.Rehearse, c)
@@ -152,13 +152,13 @@ func (c *comparer) give(m GivenMessage) error {
 
 	body, err := codec.EncodeBody(h.Name, h.Message, message)
 	body.Value = nil
-	c.given[h] = append(c.given[h], trial.Sample{Message: body})
+	c.given[h] = append(c.given[h], replay.Sample{Message: body})
 
 	return err
 }
 
-// first runs a trial in this release. The outcome is the baseline for the other release.
-func (c *comparer) first(ctx context.Context, t *comparedTrial) (err error) {
+// first runs a replay in this release. The outcome is the baseline for the other release.
+func (c *comparer) first(ctx context.Context, t *comparedReplay) (err error) {
 	if t.skipped == "" {
 		t.skipped = c.adapt(t)
 	}
@@ -189,8 +189,8 @@ func (c *comparer) first(ctx context.Context, t *comparedTrial) (err error) {
 	return err
 }
 
-// adapt prepares a trial for the other node. It returns why the trial cannot run, "" if it can.
-func (c *comparer) adapt(t *comparedTrial) string {
+// adapt prepares a replay for the other node. It returns why the replay cannot run, "" if it can.
+func (c *comparer) adapt(t *comparedReplay) string {
 	switch {
 	case t.origin == fromTurn && t.handler.replaying > replayTime:
 		return "it is too slow to replay every sampled turn"
@@ -214,13 +214,13 @@ func (c *comparer) adapt(t *comparedTrial) string {
 	return ""
 }
 
-func (c *comparer) runHere(ctx context.Context, t *comparedTrial) (answers.Outcome, error) {
-	return c.svc.Trials.Try(ctx, t.of.addr, t.of.record, &t.Trial, c.svc.Images.Peer(c.to))
+func (c *comparer) runHere(ctx context.Context, t *comparedReplay) (answers.Outcome, error) {
+	return c.svc.Replays.Try(ctx, t.of.addr, t.of.record, &t.Replay, c.svc.Images.Peer(c.to))
 }
 
-// finish runs trials in the other release, and counts the differences.
-func (c *comparer) finish(ctx context.Context, list []*comparedTrial) error {
-	runnable := slices.DeleteFunc(slices.Clone(list), func(t *comparedTrial) bool { return t.skipped != "" })
+// finish runs replays in the other release, and counts the differences.
+func (c *comparer) finish(ctx context.Context, list []*comparedReplay) error {
+	runnable := slices.DeleteFunc(slices.Clone(list), func(t *comparedReplay) bool { return t.skipped != "" })
 
 	outcomes, err := c.runThere(ctx, runnable)
 	if err != nil {
@@ -251,13 +251,13 @@ func (c *comparer) finish(ctx context.Context, list []*comparedTrial) error {
 }
 
 // judge compares the first outcome of the other release with the baseline.
-func (c *comparer) judge(t *comparedTrial, there *answers.Outcome) {
+func (c *comparer) judge(t *comparedReplay, there *answers.Outcome) {
 	switch {
 	case there.Skipped != "":
 		t.skipped = "new release: " + codec.Clip(there.Skipped)
 
 		return
-	case t.handler.wire == trial.InitMessage && there.State.Failure+t.here.State.Failure != "":
+	case t.handler.wire == replay.InitMessage && there.State.Failure+t.here.State.Failure != "":
 		t.skipped = "the state cannot be converted before its first turn"
 
 		return
@@ -275,13 +275,13 @@ func (c *comparer) judge(t *comparedTrial, there *answers.Outcome) {
 }
 
 // compare returns how an outcome differs from the baseline.
-func (t *comparedTrial) compare(other *answers.Outcome) []answers.Diff {
+func (t *comparedReplay) compare(other *answers.Outcome) []answers.Diff {
 	return answers.Compare(t.ofApplication(t.here), t.ofApplication(*other))
 }
 
 // ofApplication removes Segue's own timing from an outcome: the presence timer, and the interval in the reply to a
 // renewal. They change with the grace period or the version of Segue, which must not block a release.
-func (t *comparedTrial) ofApplication(o answers.Outcome) *answers.Outcome {
+func (t *comparedReplay) ofApplication(o answers.Outcome) *answers.Outcome {
 	o.Timers = slices.DeleteFunc(slices.Clone(o.Timers), func(e answers.Effect) bool { return e.Target == kind.PresenceTick })
 
 	if t.handler.wire == kind.PresenceRenewal {
@@ -294,7 +294,7 @@ func (t *comparedTrial) ofApplication(o answers.Outcome) *answers.Outcome {
 // attributeToStarts ignores the differences of a new process's first turn if Init or the loader already differs
 // for that process, unless the new release panics. A release that changes Init thus has to declare only that
 // change, and not its consequences in each handler.
-func attributeToStarts(list []*comparedTrial) {
+func attributeToStarts(list []*comparedReplay) {
 	changed := map[segue.Address]bool{}
 
 	for _, t := range list {
@@ -308,8 +308,8 @@ func attributeToStarts(list []*comparedTrial) {
 	}
 }
 
-// uncompared returns why a trial does not count as a comparison of its handler, or "" if it counts.
-func (t *comparedTrial) uncompared() string {
+// uncompared returns why a replay does not count as a comparison of its handler, or "" if it counts.
+func (t *comparedReplay) uncompared() string {
 	if t.skipped == "" && t.origin == fromMessage && t.here.Inert && len(t.differs)+len(t.declared) == 0 {
 		return "no turn was sampled, and other messages change nothing"
 	}
@@ -317,12 +317,12 @@ func (t *comparedTrial) uncompared() string {
 	return t.skipped
 }
 
-// count counts the trials of one handler on one process, each field once.
-func (c *comparer) count(list []*comparedTrial) {
+// count counts the replays of one handler on one process, each field once.
+func (c *comparer) count(list []*comparedReplay) {
 	name, skipped := list[0].handler.name, list[0].uncompared()
 	counted := map[string]bool{}
 
-	add := func(t *comparedTrial, d answers.Diff, f answers.Finding) {
+	add := func(t *comparedReplay, d answers.Diff, f answers.Finding) {
 		if !counted[f.Field] {
 			counted[f.Field] = true
 
@@ -354,7 +354,7 @@ func (c *comparer) count(list []*comparedTrial) {
 }
 
 // add completes a finding for one difference, and counts it.
-func (c *comparer) add(t *comparedTrial, d answers.Diff, f answers.Finding) {
+func (c *comparer) add(t *comparedReplay, d answers.Diff, f answers.Finding) {
 	f.Handler = t.handler.name
 
 	if f.Differs > 0 {
@@ -370,7 +370,7 @@ func (c *comparer) add(t *comparedTrial, d answers.Diff, f answers.Finding) {
 	c.known.Add(&f)
 }
 
-func (t *comparedTrial) messageText() string {
+func (t *comparedReplay) messageText() string {
 	message, err := codec.DecodeBody(t.handler.message, &t.Message)
 	if err != nil || message == nil {
 		return "{}"

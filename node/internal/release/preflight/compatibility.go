@@ -14,15 +14,15 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/parking"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
-// Compatibility checks whether this release can take the state of the cluster. The [admission.Gate] keeps a
+// Compatibility checks whether this release can take the state of the cluster. The [readiness.Latch] keeps a
 // joining node unready until the check passes.
 type Compatibility struct {
 	kind.Set
@@ -32,14 +32,14 @@ type Compatibility struct {
 	Host      *host.Host
 	Registry  *schema.Registry
 	Parked    *parking.Registry
-	Admission *admission.Gate
+	Readiness *readiness.Latch
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Catalogs  *peer.Catalogs
 	Preflight *Checker
 	ColdStart ColdStart // nil if the node needs none
 	Log       *slog.Logger
-	Review    func() admission.Hold // returns why a rollout or gate keeps the node unready; may be nil
+	Review    func() readiness.Hold // returns why a rollout or gate keeps the node unready; may be nil
 }
 
 // ColdStart guards state that another build stored before all its nodes stopped.
@@ -62,7 +62,7 @@ type WaiverRequest struct {
 	Allow   bool   `msgpack:"a"` // record an operator's override
 }
 
-var _ admission.Cluster = (*Compatibility)(nil)
+var _ readiness.Cluster = (*Compatibility)(nil)
 
 // Task returns the function that runs the check once the node has joined. The check is skipped for a keeper, which
 // takes no state, and for a node with a checkpoint, which brings its own state. Call Task before the checkpoint is
@@ -71,14 +71,14 @@ func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Contex
 	return func(ctx context.Context) error {
 		switch {
 		case len(c.Kinds) == 0, checkpointed != 0 && (c.Review == nil || c.ColdStart == nil):
-			c.Admission.Open()
+			c.Readiness.Open()
 		case c.Lifecycle.Wait(ctx) != nil:
 		case checkpointed == 0:
-			c.Admission.Run(ctx, c.Cluster.ID(), c, c.Review)
+			c.Readiness.Run(ctx, c.Cluster.ID(), c, c.Review)
 		case c.ColdStart.Identify(ctx) == nil && c.ColdStart.Previous() != "":
-			c.Admission.Review(ctx, c.Cluster.ID(), c, c.reviewColdStart)
+			c.Readiness.Review(ctx, c.Cluster.ID(), c, c.reviewColdStart)
 		default:
-			c.Admission.Open()
+			c.Readiness.Open()
 		}
 
 		return nil //nolint:nilerr // a node that stops before it has joined needs no check
@@ -87,15 +87,15 @@ func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Contex
 
 // reviewColdStart keeps a node with another release's checkpoint unready, but only until this release's
 // before_move rollout hook has run.
-func (c *Compatibility) reviewColdStart() admission.Hold {
+func (c *Compatibility) reviewColdStart() readiness.Hold {
 	if c.ColdStart.Previous() == "" {
-		return admission.Hold{}
+		return readiness.Hold{}
 	}
 
 	return c.Review()
 }
 
-// CheckStored implements [admission.Cluster].
+// CheckStored implements [readiness.Cluster].
 func (c *Compatibility) CheckStored(ctx context.Context) (string, error) {
 	if c.ColdStart == nil {
 		return "", nil
@@ -104,16 +104,16 @@ func (c *Compatibility) CheckStored(ctx context.Context) (string, error) {
 	return c.ColdStart.Check(ctx)
 }
 
-// View implements [admission.Cluster].
+// View implements [readiness.Cluster].
 func (c *Compatibility) View(f func(*ownership.Table)) {
 	profiles := c.Cluster.Restricted()
 	c.Cluster.Table(func(t *ownership.Table) { f(t.WithProfiles(profiles)) })
 }
 
-// ReportedUnproven implements [admission.Cluster].
+// ReportedUnproven implements [readiness.Cluster].
 func (c *Compatibility) ReportedUnproven() bool { return c.Cluster.ReportedUnproven() }
 
-// SameSchemas implements [admission.Cluster].
+// SameSchemas implements [readiness.Cluster].
 func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Member) bool {
 	return slices.ContainsFunc(owners, func(m ownership.Member) bool {
 		ask, cancel := context.WithTimeout(ctx, peerTimeout)
@@ -127,7 +127,7 @@ func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Memb
 	})
 }
 
-// Check implements [admission.Cluster]. Like [Checker.Plan], it compares the schemas and rehearses a sample of the
+// Check implements [readiness.Cluster]. Like [Checker.Plan], it compares the schemas and rehearses a sample of the
 // processes.
 func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
@@ -230,11 +230,11 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 		return reason, nil
 	}
 
-	return admission.JudgeSample(&sample), nil
+	return readiness.JudgeSample(&sample), nil
 }
 
-// Waiver implements [admission.Cluster].
-func (c *Compatibility) Waiver(ctx context.Context) admission.Waiver {
+// Waiver implements [readiness.Cluster].
+func (c *Compatibility) Waiver(ctx context.Context) readiness.Waiver {
 	w := c.broadcast(ctx, &WaiverRequest{Release: c.Name.Release})
 	w.Consent = len(c.Preflight.Consent.Accepted()) > 0
 
@@ -243,7 +243,7 @@ func (c *Compatibility) Waiver(ctx context.Context) admission.Waiver {
 
 // broadcast sends q to every other member and combines their waivers. Members that do not answer, such as nodes of
 // Segue 0.1.0, are skipped: an unready node keeps asking, and a waiver from one member is enough.
-func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum admission.Waiver) {
+func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum readiness.Waiver) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
@@ -257,8 +257,8 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum ad
 		}
 	})
 
-	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, id segue.NodeID) (*admission.Waiver, error) {
-		return peer.Ask[admission.Waiver](ctx, c.Peers, id, peer.MethodWaiver, q)
+	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, id segue.NodeID) (*readiness.Waiver, error) {
+		return peer.Ask[readiness.Waiver](ctx, c.Peers, id, peer.MethodWaiver, q)
 	})
 	if err != nil {
 		c.Log.DebugContext(ctx, "some members did not respond to a release check", "release", q.Release, "err", err)
@@ -274,13 +274,13 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum ad
 }
 
 // ServeWaiver tells a peer whether its release is exempt from the check, and records an override.
-func (c *Compatibility) ServeWaiver(_ context.Context, remote segue.NodeID, q *WaiverRequest) (*admission.Waiver, error) {
+func (c *Compatibility) ServeWaiver(_ context.Context, remote segue.NodeID, q *WaiverRequest) (*readiness.Waiver, error) {
 	if q.Allow {
-		c.Admission.Allow(q.Release)
+		c.Readiness.Allow(q.Release)
 	}
 
 	// A peer that can read state parked here is exempt. A peer of this node's release would fail to read it too.
-	return &admission.Waiver{Allowed: c.Admission.Allowed(q.Release), Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
+	return &readiness.Waiver{Allowed: c.Readiness.Allowed(q.Release), Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
 }
 
 // readsParked reports whether a peer knows the format of a process that is parked here.
@@ -309,7 +309,7 @@ func (c *Compatibility) AllowRelease(ctx context.Context, release string) (admin
 			release, segue.ErrRefused)
 	}
 
-	c.Admission.Allow(release)
+	c.Readiness.Allow(release)
 	c.Log.WarnContext(ctx, "operator overrode the compatibility check", "release", release)
 	c.broadcast(ctx, &WaiverRequest{Release: release, Allow: true})
 

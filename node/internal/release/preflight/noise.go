@@ -10,10 +10,10 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
-// Two releases' outcomes of a trial may differ by noise, such as random numbers, map order or the clock, so a
-// trial that differs is repeated. The difference counts if the new release shows it again in at least half of
+// Two releases' outcomes of a replay may differ by noise, such as random numbers, map order or the clock, so a
+// replay that differs is repeated. The difference counts if the new release shows it again in at least half of
 // newRepetitions runs, and the old release in none of oldRepetitions. Between equal releases, a random difference
-// passes both tests less than once in 10^8 trials, whatever its probability. See docs/internals/answers.md#noise.
+// passes both tests less than once in 10^8 replays, whatever its probability. See docs/internals/answers.md#noise.
 const (
 	newRepetitions = 8
 	oldRepetitions = 200
@@ -32,9 +32,9 @@ type candidate struct {
 	misses int // repetitions in the new release that did not show the difference
 }
 
-// removeNoise repeats the trials that differ, with other random numbers. It takes a few at a time,
+// removeNoise repeats the replays that differ, with other random numbers. It takes a few at a time,
 // because a field that has differed often enough needs no more repetitions.
-func (c *comparer) removeNoise(ctx context.Context, list []*comparedTrial) error {
+func (c *comparer) removeNoise(ctx context.Context, list []*comparedReplay) error {
 	const atOnce = 16
 
 	for some := range slices.Chunk(c.where(list, func(*answers.Finding) bool { return true }), atOnce) {
@@ -54,7 +54,7 @@ func (c *comparer) removeNoise(ctx context.Context, list []*comparedTrial) error
 	return c.removeClocks(ctx, list)
 }
 
-func (c *comparer) repeatBoth(ctx context.Context, list []*comparedTrial) error {
+func (c *comparer) repeatBoth(ctx context.Context, list []*comparedReplay) error {
 	doubtful := func(f *answers.Finding) bool { return !f.Established(c.confirmed[fieldOf{f.Handler, f.Field}]) }
 
 	for range newRepetitions {
@@ -80,7 +80,7 @@ func (c *comparer) repeatBoth(ctx context.Context, list []*comparedTrial) error 
 }
 
 // repeated compares a further outcome of the new release, and discounts the differences that rarely recur.
-func (t *comparedTrial) repeated(o *answers.Outcome) {
+func (t *comparedReplay) repeated(o *answers.Outcome) {
 	if o.Skipped != "" || o.Error != t.here.Error {
 		return
 	}
@@ -98,9 +98,9 @@ func (t *comparedTrial) repeated(o *answers.Outcome) {
 // fieldOf names a field of a handler.
 type fieldOf struct{ handler, field string }
 
-// confirm repeats trials in the old release, up to oldRepetitions times. Once a difference in a field has survived
+// confirm repeats replays in the old release, up to oldRepetitions times. Once a difference in a field has survived
 // those repetitions, further differences in that field skip them.
-func (c *comparer) confirm(ctx context.Context, list []*comparedTrial) error {
+func (c *comparer) confirm(ctx context.Context, list []*comparedReplay) error {
 	first := func(f *answers.Finding) bool { return f.Differs+c.confirmed[fieldOf{f.Handler, f.Field}] == 0 }
 
 	for _, t := range list {
@@ -122,7 +122,7 @@ func (c *comparer) confirm(ctx context.Context, list []*comparedTrial) error {
 	return nil
 }
 
-func (c *comparer) removeClocks(ctx context.Context, list []*comparedTrial) error {
+func (c *comparer) removeClocks(ctx context.Context, list []*comparedReplay) error {
 	clear(c.confirmed) // [comparer.count] is about to add these differences to the tally
 
 	list = c.where(list, func(f *answers.Finding) bool { return f.Differs == 0 })
@@ -144,19 +144,19 @@ func (c *comparer) removeClocks(ctx context.Context, list []*comparedTrial) erro
 	return nil
 }
 
-// doubts reports whether a trial differs in a field for which doubt returns true.
-func (c *comparer) doubts(t *comparedTrial, doubt func(*answers.Finding) bool) bool {
+// doubts reports whether a replay differs in a field for which doubt returns true.
+func (c *comparer) doubts(t *comparedReplay, doubt func(*answers.Finding) bool) bool {
 	return slices.ContainsFunc(t.differs, func(d *candidate) bool { return doubt(c.known.Finding(t.handler.name, d.Field)) })
 }
 
-// where returns the trials for which [comparer.doubts] is true.
-func (c *comparer) where(list []*comparedTrial, doubt func(*answers.Finding) bool) []*comparedTrial {
-	return slices.DeleteFunc(slices.Clone(list), func(t *comparedTrial) bool { return !c.doubts(t, doubt) })
+// where returns the replays for which [comparer.doubts] is true.
+func (c *comparer) where(list []*comparedReplay, doubt func(*answers.Finding) bool) []*comparedReplay {
+	return slices.DeleteFunc(slices.Clone(list), func(t *comparedReplay) bool { return !c.doubts(t, doubt) })
 }
 
-// repeatHere runs a trial again in this release. It discounts and returns the differences in those fields that
+// repeatHere runs a replay again in this release. It discounts and returns the differences in those fields that
 // also vary between this run and the first.
-func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.Diff, error) {
+func (c *comparer) repeatHere(ctx context.Context, t *comparedReplay) ([]answers.Diff, error) {
 	t.Seed = rand.Uint64()
 
 	o, err := c.runHere(ctx, t)
@@ -170,7 +170,7 @@ func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.
 }
 
 // discount reclassifies as noise the differences for which noise returns true, and returns them.
-func (t *comparedTrial) discount(noise func(*candidate) bool) []answers.Diff {
+func (t *comparedReplay) discount(noise func(*candidate) bool) []answers.Diff {
 	before := len(t.noisy)
 
 	t.differs = slices.DeleteFunc(t.differs, func(d *candidate) bool {

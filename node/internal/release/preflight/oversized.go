@@ -21,10 +21,10 @@ import (
 
 const (
 
-	// The pause of a state above maxTrialBytes is estimated with pausePerByte, because copying it for a rehearsal
+	// The pause of a state above maxRehearsedBytes is estimated with pausePerByte, because copying it for a rehearsal
 	// would itself pause the process for long.
-	maxTrialBytes = 64 << 20
-	pausePerByte  = 50 * time.Nanosecond
+	maxRehearsedBytes = 64 << 20
+	pausePerByte      = 50 * time.Nanosecond
 )
 
 // The bodies of [peer.MethodMeasure]. They are part of the wire format.
@@ -127,12 +127,12 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 		kind, _, _ := strings.Cut(p.Process, "/")
 		guess := float64(p.Bytes)
 
-		if like, ok := tried[kind]; ok && !list[i].needsTrial(pf.Images.Peer(host.DryRunPeer(q.To)).Legacy()) {
+		if like, ok := tried[kind]; ok && !list[i].needsRehearsal(pf.Images.Peer(host.DryRunPeer(q.To)).Legacy()) {
 			share := guess / like.guess
 			p.Bytes, p.Pause = uint64(share*float64(like.Bytes)), int64(share*float64(like.Pause))
 		} else if err := pf.measure(ctx, q.To, p); err != nil {
 			return nil, err
-		} else if p.Stays == "" && guess <= maxTrialBytes {
+		} else if p.Stays == "" && guess <= maxRehearsedBytes {
 			tried[kind] = measured{*p, guess}
 		}
 
@@ -151,9 +151,9 @@ type suspect struct {
 	long, cyclic bool
 }
 
-// needsTrial reports whether the process must be rehearsed itself, because it may fail to move although a larger
+// needsRehearsal reports whether the process must be rehearsed itself, because it may fail to move although a larger
 // one of its kind can: it has a cycle, or a collection that is too long for a target on Segue 0.1.0.
-func (s *suspect) needsTrial(legacyTarget bool) bool { return s.cyclic || (s.long && legacyTarget) }
+func (s *suspect) needsRehearsal(legacyTarget bool) bool { return s.cyclic || (s.long && legacyTarget) }
 
 // measure rehearses one process with a node, and sets its size and a conservative prediction of its pause.
 func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) error {
@@ -172,7 +172,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 		return err
 	}
 
-	if target := pf.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxTrialBytes && !target.Legacy()) {
+	if target := pf.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxRehearsedBytes && !target.Legacy()) {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
 		c, err := statescan.Check(ctx, pf.Host, x.shard, addr)

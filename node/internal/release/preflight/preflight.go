@@ -24,7 +24,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
-	"github.com/segue-cluster/segue/node/internal/release/trial"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
 
 // Config holds the dependencies of a [Checker].
@@ -37,7 +37,7 @@ type Config struct {
 	Images    *image.Codec
 	Offers    *bulk.Offers
 	Stats     *turnstats.Stats
-	Trials    *trial.Runner
+	Replays   *replay.Runner
 	Memory    *memlimit.Governor
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
@@ -61,7 +61,7 @@ type Checker struct {
 	Config
 
 	cleared    clearedShards
-	budget     trialBudget
+	budget     replayBudget
 	unmeasured atomic.Int64 // processes that size scans have yet to visit
 	rehearsing chan pace    // admits one rehearser at a time, which takes the pacing state out and puts it back
 }

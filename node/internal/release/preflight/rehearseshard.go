@@ -74,7 +74,7 @@ type rehearsed struct {
 	record  []byte
 	pause   time.Duration // this node's part of the predicted pause
 	altered *Failure      // from encoding and decoding on this node; reported unless the target reports a failure
-	trials  []*comparedTrial
+	replays []*comparedReplay
 }
 
 // ServeRehearse rehearses as many processes of an owned shard as the time allows, and at least one batch. The node
@@ -238,18 +238,18 @@ func (x *rehearser) complete(ctx context.Context, batch []rehearsed) error {
 	return x.compare(ctx, batch)
 }
 
-// compare completes the trials of a batch.
+// compare completes the replays of a batch.
 func (x *rehearser) compare(ctx context.Context, batch []rehearsed) error {
 	if x.answers == nil {
 		return nil
 	}
 
-	var trials []*comparedTrial
+	var replays []*comparedReplay
 	for i := range batch {
-		trials = append(trials, batch[i].trials...)
+		replays = append(replays, batch[i].replays...)
 	}
 
-	return x.answers.finish(ctx, trials)
+	return x.answers.finish(ctx, replays)
 }
 
 // count tallies the results of a batch. Each predicted pause includes the round trip.
@@ -327,7 +327,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 	}
 
 	if x.answers != nil {
-		out.trials, err = x.answers.begin(ctx, &subject{addr: addr, record: &c.Record, sent: out.record})
+		out.replays, err = x.answers.begin(ctx, &subject{addr: addr, record: &c.Record, sent: out.record})
 	}
 
 	return out, true, err

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
-	"github.com/segue-cluster/segue/node/internal/release/trial"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
 
 func TestPreflightWireFormat(t *testing.T) {
@@ -43,17 +43,17 @@ func TestPreflightWireFormat(t *testing.T) {
 	wiretest.Message(t, "answered", &AnswersResponse{Tally: answers.Tally{
 		Coverage: []answers.Coverage{{Handler: "page.visit", Skipped: "why", Processes: 1}}, Findings: []answers.Finding{finding},
 	}})
-	wiretest.Message(t, "trial", &TrialRequest{Copies: []TrialCopy{{
-		Process: "page/home", Record: []byte{1}, Trials: []trial.Trial{{Message: handoff.Body{Name: "visit", Bytes: []byte{2}}, Now: 3, Seed: 4}},
+	wiretest.Message(t, "trial", &ReplayRequest{Copies: []ReplayCopy{{
+		Process: "page/home", Record: []byte{1}, Replays: []replay.Replay{{Message: handoff.Body{Name: "visit", Bytes: []byte{2}}, Now: 3, Seed: 4}},
 	}}})
-	wiretest.Message(t, "outcomes", &TrialResponse{
+	wiretest.Message(t, "outcomes", &ReplayResponse{
 		Outcomes: []answers.Outcome{{Skipped: "why", Error: "error", Detail: "text", Reply: value, State: value, Ended: true, Timers: effects, Sends: effects}},
 		Changes:  []answers.Change{{Handler: "page.visit", Field: "reply", Why: "why"}},
 	})
-	wiretest.Message(t, "trial_start", &TrialRequest{Copies: []TrialCopy{{
-		Process: "page/home", Trials: []trial.Trial{{Message: handoff.Body{Name: trial.LoadMessage}, Timer: "id", Loads: true}},
+	wiretest.Message(t, "trial_start", &ReplayRequest{Copies: []ReplayCopy{{
+		Process: "page/home", Replays: []replay.Replay{{Message: handoff.Body{Name: replay.LoadMessage}, Timer: "id", Loads: true}},
 	}}})
-	wiretest.Message(t, "outcomes_start", &TrialResponse{
+	wiretest.Message(t, "outcomes_start", &ReplayResponse{
 		Outcomes: []answers.Outcome{{State: answers.Value{Dropped: []string{"Visits"}}}}, Starts: true, Inits: []string{"page"},
 	})
 	wiretest.Message(t, "store", &StoreResponse{Unusable: "why"})

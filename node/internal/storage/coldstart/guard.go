@@ -18,10 +18,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 )
 
@@ -38,7 +38,7 @@ type Config struct {
 	Kinds     map[string]*kind.Kind // by name, without aliases
 	Images    *image.Codec
 	Lifecycle *lifecycle.State
-	Admission *admission.Gate
+	Readiness *readiness.Latch
 	Store     *durable.Writer // nil without durability
 	Log       *slog.Logger
 }
@@ -147,7 +147,7 @@ func (g *Guard) Run(ctx context.Context) {
 		return
 	}
 
-	for g.Admission.Err() != nil {
+	for g.Readiness.Err() != nil {
 		if p := g.previous.Load(); p != nil && g.holds() && (g.rollsOut() || g.attended(*p)) {
 			g.lift()
 		}

@@ -1,4 +1,4 @@
-package admission
+package readiness
 
 import (
 	"context"
@@ -38,7 +38,7 @@ type Waiver struct {
 	Consent bool `msgpack:"-"`
 }
 
-// Cluster is what a [Gate] needs of its node.
+// Cluster is what a [Latch] needs of its node.
 type Cluster interface {
 	// View calls f with the table. Its Profiles are those of the nodes on which the leader avoids placing shards.
 	View(f func(t *ownership.Table))
@@ -56,79 +56,79 @@ type Cluster interface {
 	Check(ctx context.Context, owners []ownership.Member) (reason string, err error)
 }
 
-// A Gate decides whether one incarnation of a node may become ready. Its methods may be called concurrently.
-type Gate struct {
+// A Latch decides whether one incarnation of a node may become ready. Its methods may be called concurrently.
+type Latch struct {
 	release string
 	log     *slog.Logger
 
 	mu        sync.Mutex // guards the fields below
-	closed    error      // why the node is not ready; stays nil once the gate has opened
+	closed    error      // why the node is not ready; stays nil once the latch has opened
 	unchecked bool
 	reason    string
-	hold      Hold            // the latest result of the review callback; see [Gate.Run]
+	hold      Hold            // the latest result of the review callback; see [Latch.Run]
 	allowed   map[string]bool // releases that an operator has allowed
 }
 
-// NewGate returns a closed gate for a node of the release.
-func NewGate(release string, log *slog.Logger) *Gate {
-	return &Gate{release: release, log: log, closed: errChecking, allowed: map[string]bool{}}
+// NewLatch returns a closed latch for a node of the release.
+func NewLatch(release string, log *slog.Logger) *Latch {
+	return &Latch{release: release, log: log, closed: errChecking, allowed: map[string]bool{}}
 }
 
-// Err returns why the node is not ready, nil if the gate is open.
-func (g *Gate) Err() error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// Err returns why the node is not ready, nil if the latch is open.
+func (l *Latch) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	return g.closed
+	return l.closed
 }
 
 // Describe adds the verdict to the node's profile. The profile reports an incompatible release even if an operator
 // has allowed it, so that drains still prefer nodes that can serve the state.
-func (g *Gate) Describe(p *ownership.Profile) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Latch) Describe(p *ownership.Profile) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	p.Unchecked = g.unchecked
-	p.Incompatible = g.reason
-	p.Allowed = g.reason != "" && g.closed == nil
+	p.Unchecked = l.unchecked
+	p.Incompatible = l.reason
+	p.Allowed = l.reason != "" && l.closed == nil
 
-	if g.hold.Reason != "" {
-		p.Unchecked, p.Preparing = true, g.hold.Progress
+	if l.hold.Reason != "" {
+		p.Unchecked, p.Preparing = true, l.hold.Progress
 	}
 
-	if g.hold.Rejected {
-		p.Rejected = g.hold.Reason
+	if l.hold.Rejected {
+		p.Rejected = l.hold.Reason
 	}
 }
 
 // Allow records an operator's override for a release, which need not be this node's.
-func (g *Gate) Allow(release string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Latch) Allow(release string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	g.allowed[release] = true
+	l.allowed[release] = true
 
-	if release == g.release {
-		g.closed = nil
+	if release == l.release {
+		l.closed = nil
 	}
 }
 
 // Allowed reports whether this node knows of an override for the release.
-func (g *Gate) Allowed(release string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Latch) Allowed(release string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	return g.allowed[release]
+	return l.allowed[release]
 }
 
-// Open opens the gate without a check.
-func (g *Gate) Open() { g.update(func() { g.closed = nil }) }
+// Open opens the latch without a check.
+func (l *Latch) Open() { l.update(func() { l.closed = nil }) }
 
 // Run checks until the release is admitted or ctx is done. The node must be a member. Once the release is known to
 // be compatible, Run polls review, if not nil, until review gives no reason to keep the node unready. Automatic
 // rollouts use this to delay readiness.
-func (g *Gate) Run(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
-	r := checker{gate: g, self: self, cluster: c}
+func (l *Latch) Run(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
+	r := checker{latch: l, self: self, cluster: c}
 
 	for _, passed := range [...]func(context.Context) bool{r.readsStore, r.admitted} {
 		for !passed(ctx) {
@@ -142,111 +142,111 @@ func (g *Gate) Run(ctx context.Context, self segue.NodeID, c Cluster, review fun
 
 	var reason string
 
-	g.update(func() {
-		reason, g.reason = g.reason, ""
-		g.unchecked = g.unchecked || reason != ""
+	l.update(func() {
+		reason, l.reason = l.reason, ""
+		l.unchecked = l.unchecked || reason != ""
 	})
 
 	if reason != "" {
-		g.log.InfoContext(ctx, "release is no longer held back by the compatibility check")
+		l.log.InfoContext(ctx, "release is no longer held back by the compatibility check")
 	}
 
 	if r.reader {
 		review = nil
 	}
 
-	g.Review(ctx, self, c, review)
+	l.Review(ctx, self, c, review)
 }
 
-// Review is [Gate.Run] without the checks.
-func (g *Gate) Review(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
-	if review != nil && !g.await(ctx, c, review) {
+// Review is [Latch.Run] without the checks.
+func (l *Latch) Review(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
+	if review != nil && !l.await(ctx, c, review) {
 		return
 	}
 
-	g.update(func() { g.unchecked, g.hold = false, Hold{} })
+	l.update(func() { l.unchecked, l.hold = false, Hold{} })
 
 	// An orchestrator may stop old nodes as soon as this node is ready. By then the leader must know that it can
 	// move their shards here.
-	for g.avoided(self, c) {
+	for l.avoided(self, c) {
 		if !clock.Pause(ctx, pollEvery) {
 			return
 		}
 	}
 
-	g.Open()
+	l.Open()
 }
 
-func (g *Gate) incompatible() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Latch) incompatible() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	return g.reason != ""
+	return l.reason != ""
 }
 
 // avoided reports whether the leader may still avoid placing shards on this node. If the leader's profile of the
 // node says that its release was rejected, the rejection becomes the reason why the node is not ready.
-func (g *Gate) avoided(self segue.NodeID, c Cluster) bool {
+func (l *Latch) avoided(self segue.NodeID, c Cluster) bool {
 	var p ownership.Profile
 
 	c.View(func(t *ownership.Table) { p = t.Profiles[self] })
 
-	g.update(func() {
-		if g.closed != nil && p.Rejected != "" {
-			g.closed = errors.New(p.Rejected)
+	l.update(func() {
+		if l.closed != nil && p.Rejected != "" {
+			l.closed = errors.New(p.Rejected)
 		}
 	})
 
 	return p.Unproven() || c.ReportedUnproven()
 }
 
-func (g *Gate) update(change func()) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Latch) update(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
 	change()
 }
 
 // postpone records why there is no verdict. An earlier verdict stands.
-func (g *Gate) postpone(ctx context.Context, err error) {
+func (l *Latch) postpone(ctx context.Context, err error) {
 	first := false
 
-	g.update(func() {
-		if g.closed != nil && g.reason == "" {
-			first = errors.Is(g.closed, errChecking)
-			g.closed = fmt.Errorf("%s: %w", wiretext.CheckIncomplete, err)
+	l.update(func() {
+		if l.closed != nil && l.reason == "" {
+			first = errors.Is(l.closed, errChecking)
+			l.closed = fmt.Errorf("%s: %w", wiretext.CheckIncomplete, err)
 		}
 	})
 
 	if first && ctx.Err() == nil {
-		g.log.WarnContext(ctx, "compatibility check is incomplete; retrying", "err", err)
+		l.log.WarnContext(ctx, "compatibility check is incomplete; retrying", "err", err)
 	}
 }
 
 // reject records that the release is incompatible.
-func (g *Gate) reject(ctx context.Context, reason string) {
-	first, override := false, "segue allow-release "+g.release
+func (l *Latch) reject(ctx context.Context, reason string) {
+	first, override := false, "segue allow-release "+l.release
 	reason = wire.Clip(printable(reason), ownership.MaxTextLen)
 
-	g.update(func() {
-		first = g.reason == ""
-		g.reason = reason
-		g.unchecked = false
+	l.update(func() {
+		first = l.reason == ""
+		l.reason = reason
+		l.unchecked = false
 
-		if g.closed != nil {
-			g.closed = fmt.Errorf("release %s cannot take the cluster's state: %s; deploy a compatible release, or override with: %s",
-				g.release, reason, override)
+		if l.closed != nil {
+			l.closed = fmt.Errorf("release %s cannot take the cluster's state: %s; deploy a compatible release, or override with: %s",
+				l.release, reason, override)
 		}
 	})
 
 	if first {
-		g.log.ErrorContext(ctx, "release cannot take the cluster's state", "reason", reason, "override", override)
+		l.log.ErrorContext(ctx, "release cannot take the cluster's state", "reason", reason, "override", override)
 	}
 }
 
-// A checker is the state of [Gate.Run].
+// A checker is the state of [Latch.Run].
 type checker struct {
-	gate    *Gate
+	latch   *Latch
 	self    segue.NodeID
 	cluster Cluster
 
@@ -264,13 +264,13 @@ func (r *checker) readsStore(ctx context.Context) bool {
 // shards.
 func (r *checker) admitted(ctx context.Context) bool {
 	var (
-		g        = r.gate
+		l        = r.latch
 		owners   []ownership.Member
 		siblings bool
 		own      ownership.Profile
 	)
 
-	g.Describe(&own)
+	l.Describe(&own)
 	r.cluster.View(func(t *ownership.Table) { owners, siblings = predecessors(t, r.self, own) })
 
 	if len(owners) == 0 || time.Now().Before(r.nextAsk) {
@@ -282,7 +282,7 @@ func (r *checker) admitted(ctx context.Context) bool {
 	}
 
 	return r.judge(ctx, func(ctx context.Context) (string, error) {
-		g.update(func() { g.unchecked = g.reason == "" })
+		l.update(func() { l.unchecked = l.reason == "" })
 
 		return r.cluster.Check(ctx, owners)
 	})
@@ -291,7 +291,7 @@ func (r *checker) admitted(ctx context.Context) bool {
 // judge runs a check if it is due, and reports whether the release has passed it or is exempt.
 func (r *checker) judge(ctx context.Context, check func(context.Context) (reason string, err error)) bool {
 	var (
-		g      = r.gate
+		l      = r.latch
 		reason string
 		err    error
 	)
@@ -308,15 +308,15 @@ func (r *checker) judge(ctx context.Context, check func(context.Context) (reason
 
 	switch {
 	case w.Reader:
-		r.reader = reason != "" || r.gate.incompatible()
+		r.reader = reason != "" || r.latch.incompatible()
 
 		return true
 	case err != nil:
-		g.postpone(ctx, err)
+		l.postpone(ctx, err)
 	case reason != "":
 		r.nextCheck = time.Now().Add(checkEvery)
 
-		g.reject(ctx, reason)
+		l.reject(ctx, reason)
 	}
 
 	if w.Consent && !r.consent {
@@ -326,7 +326,7 @@ func (r *checker) judge(ctx context.Context, check func(context.Context) (reason
 	r.consent = w.Consent
 
 	if w.Allowed {
-		g.Allow(g.release)
+		l.Allow(l.release)
 	}
 
 	return false

@@ -1,4 +1,4 @@
-package trial
+package replay
 
 import (
 	"log/slog"
@@ -29,7 +29,7 @@ func sampledHandler() (*host.Host, *Runner, *kind.Handler) {
 	cfg := host.Standalone([]*kind.Kind{&k}, nil, clock.Boot(), slog.New(slog.DiscardHandler))
 	h := host.New(cfg)
 	r := NewRunner(h, cfg.Kinds, cfg.Images)
-	h.InTrial = r.Intercept
+	h.InReplay = r.Intercept
 
 	return h, r, cfg.Kinds.Kinds["sampled"].Handlers["put"]
 }
@@ -144,7 +144,7 @@ func BenchmarkSampling(b *testing.B) {
 	p := entryOf(r, sampledMessage{Text: strings.Repeat("x", 1024)})
 
 	for b.Loop() {
-		if h.InTrial() || h.AnswersWrongly("sampled") {
+		if h.InReplay() || h.AnswersWrongly("sampled") {
 			b.Fatal("the turn was refused")
 		}
 

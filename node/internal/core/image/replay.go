@@ -23,8 +23,8 @@ func (x *Codec) LoadCopy(addr segue.Address, r handoff.Record) (*Content, error)
 	return c, err
 }
 
-// EncodeForTrial returns the record of a loaded process without its undelivered messages, in memory of its own.
-func (x *Codec) EncodeForTrial(c *Content, timers []handoff.Timer) ([]byte, error) {
+// EncodeForReplay returns the record of a loaded process without its undelivered messages, in memory of its own.
+func (x *Codec) EncodeForReplay(c *Content, timers []handoff.Timer) ([]byte, error) {
 	view := Content{Addr: c.Addr, State: c.State, kind: c.kind}
 	view.retain(c.residue(), nil, without(c.Notes(), handoff.ExtDeadLetters, handoff.ExtShelf))
 

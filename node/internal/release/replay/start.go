@@ -1,4 +1,4 @@
-package trial
+package replay
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
-// The messages of trials that only create a process. They are part of the wire format.
+// The messages of replays that only create a process. They are part of the wire format.
 const (
 	InitMessage = "$init"
 	LoadMessage = "$load"
@@ -24,8 +24,8 @@ func InitName(kindName string) string { return kindName + ".Init" }
 // LoaderName returns the name of a kind's loader in a report.
 func LoaderName(kindName string) string { return kindName + ".Loader" }
 
-// Refusal returns why a kind must not run a trial, "" if it may.
-func Refusal(k *kind.Kind, t *Trial) string {
+// Refusal returns why a kind must not run a replay, "" if it may.
+func Refusal(k *kind.Kind, t *Replay) string {
 	switch name := t.Message.Name; {
 	case t.Loads && k.Load == nil:
 		return "it has no loader"
@@ -53,18 +53,18 @@ func (r *Runner) Inits() (list []string) {
 	return list
 }
 
-// start creates the process for a trial that has no record, from the kind's loader or Init. If c is nil, the trial
+// start creates the process for a replay that has no record, from the kind's loader or Init. If c is nil, the replay
 // has ended with outcome o.
-func (x *trialRun) start(ctx context.Context) (c *image.Content, o answers.Outcome) {
+func (x *replayRun) start(ctx context.Context) (c *image.Content, o answers.Outcome) {
 	content := x.runner.images.NewContent(x.addr)
 
 	var err error = segue.ErrNotFound
 
-	if x.trial.Loads {
-		ctx, cancel := context.WithTimeout(ctx, trialTimeout)
+	if x.replay.Loads {
+		ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 		defer cancel()
 
-		ctx, called := host.TrialContext(ctx, x.addr)
+		ctx, called := host.ReplayContext(ctx, x.addr)
 		content.State, err = x.kind.Load(ctx, x.addr.Key)
 
 		if called() {
@@ -76,7 +76,7 @@ func (x *trialRun) start(ctx context.Context) (c *image.Content, o answers.Outco
 	case err == nil:
 	case !errors.Is(err, segue.ErrNotFound):
 		return nil, x.failure(err)
-	case x.trial.Message.Name == LoadMessage, x.handler != nil && x.handler.Query:
+	case x.replay.Message.Name == LoadMessage, x.handler != nil && x.handler.Query:
 		return nil, answers.Outcome{Error: string(segue.ErrNotFound.Code()), Detail: codec.Clip(err.Error())}
 	default:
 		content.State = x.kind.Init(x.addr.Key)

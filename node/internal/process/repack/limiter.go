@@ -25,13 +25,13 @@ const (
 
 func footprint(state any) int { return wire.Footprint(state, footprintSamples) }
 
-// A Gate asks the governor before each turn, and charges it for the states that are decoded.
-type Gate struct {
+// A Limiter asks the governor before each turn, and charges it for the states that are decoded.
+type Limiter struct {
 	memory *memlimit.Governor
-	kinds  map[string]*gatedKind
+	kinds  map[string]*limitedKind
 }
 
-type gatedKind struct {
+type limitedKind struct {
 	*kind.Kind
 
 	expansion atomic.Int64 // ratio of decoded to encoded size, as last measured
@@ -39,30 +39,30 @@ type gatedKind struct {
 }
 
 // staysSmall reports whether decoding a state takes no lasting memory.
-func (k *gatedKind) staysSmall() bool {
+func (k *limitedKind) staysSmall() bool {
 	return packs(k.Kind, image.Pressure) || (k.Compact && k.Activate == nil)
 }
 
-// NewGate returns a gate for the kinds of a host.
-func NewGate(memory *memlimit.Governor, kinds map[string]*kind.Kind) *Gate {
-	g := &Gate{memory: memory, kinds: map[string]*gatedKind{}}
+// NewLimiter returns a limiter for the kinds of a host.
+func NewLimiter(memory *memlimit.Governor, kinds map[string]*kind.Kind) *Limiter {
+	l := &Limiter{memory: memory, kinds: map[string]*limitedKind{}}
 
 	for name, k := range kinds {
-		gated := &gatedKind{Kind: k, congested: k.Limits.WithDefaults()}
+		gated := &limitedKind{Kind: k, congested: k.Limits.WithDefaults()}
 		gated.congested.Mailbox = min(gated.congested.Mailbox, memlimit.CongestedMailbox)
 		gated.expansion.Store(firstExpansion)
-		g.kinds[name] = gated
+		l.kinds[name] = gated
 	}
 
-	return g
+	return l
 }
 
 // Limits returns a function like usual, except that mailboxes shrink while the node is congested. Requests that are
 // queued already stay.
-func (g *Gate) Limits(usual func(string) *handoff.Limits) func(string) *handoff.Limits {
+func (l *Limiter) Limits(usual func(string) *handoff.Limits) func(string) *handoff.Limits {
 	return func(name string) *handoff.Limits {
-		if g.memory.Level() >= memlimit.Congested && g.kinds[name] != nil {
-			return &g.kinds[name].congested
+		if l.memory.Level() >= memlimit.Congested && l.kinds[name] != nil {
+			return &l.kinds[name].congested
 		}
 
 		return usual(name)
@@ -70,12 +70,12 @@ func (g *Gate) Limits(usual func(string) *handoff.Limits) func(string) *handoff.
 }
 
 // AdmitTurn implements [host.Hooks].AdmitTurn.
-func (g *Gate) AdmitTurn(x host.Process, need host.Need) error {
-	if !g.memory.Limited() {
+func (l *Limiter) AdmitTurn(x host.Process, need host.Need) error {
+	if !l.memory.Limited() {
 		return nil
 	}
 
-	if _, unopened := x.Unopened(); !unopened && x.State != nil && g.memory.Level() < memlimit.Recovered && rand.N(readingEvery) != 0 {
+	if _, unopened := x.Unopened(); !unopened && x.State != nil && l.memory.Level() < memlimit.Recovered && rand.N(readingEvery) != 0 {
 		return nil
 	}
 
@@ -83,8 +83,8 @@ func (g *Gate) AdmitTurn(x host.Process, need host.Need) error {
 		return nil // the turn reports the damaged record
 	}
 
-	k, encoded := g.kinds[x.Addr.Kind], x.EncodedSize()
-	turn := memlimit.Turn{Process: x.Addr, Cause: g.causeOf(x, need), Outbox: len(x.Outbox())}
+	k, encoded := l.kinds[x.Addr.Kind], x.EncodedSize()
+	turn := memlimit.Turn{Process: x.Addr, Cause: l.causeOf(x, need), Outbox: len(x.Outbox())}
 	turn.Repacks = need == host.NeedCheck || k.staysSmall()
 	turn.Message = x.Effect.Request.Want == host.WantNothing
 
@@ -96,13 +96,13 @@ func (g *Gate) AdmitTurn(x host.Process, need host.Need) error {
 		turn.Decodes = encoded * int(k.expansion.Load())
 	}
 
-	if err := g.memory.AdmitTurn(turn); err != nil {
+	if err := l.memory.AdmitTurn(turn); err != nil {
 		return refusal(x, turn, err)
 	}
-	defer g.memory.Decoded(turn)
+	defer l.memory.Decoded(turn)
 
 	if turn.Decodes > 0 && x.Load() == nil && x.State != nil { // after a failure, the turn reports the parked process
-		k.expansion.Store(int64(g.charge(&x.Content, need == host.NeedCheck)/encoded + 1))
+		k.expansion.Store(int64(l.charge(&x.Content, need == host.NeedCheck)/encoded + 1))
 	}
 
 	return nil
@@ -116,9 +116,9 @@ func refusal(x host.Process, turn memlimit.Turn, err error) error {
 	return fmt.Errorf("%s: %w", x.Addr, err)
 }
 
-func (g *Gate) causeOf(x host.Process, need host.Need) memlimit.Cause {
+func (l *Limiter) causeOf(x host.Process, need host.Need) memlimit.Cause {
 	switch req := x.Effect.Request; {
-	case need == host.NeedBuiltin, g.memory.Level() >= memlimit.Full && deletes(x.Kind(), &req.Body):
+	case need == host.NeedBuiltin, l.memory.Level() >= memlimit.Full && deletes(x.Kind(), &req.Body):
 		return memlimit.Reserved
 	case x.Effect.Timer != "" || req.Want == host.WantNothing:
 		return memlimit.Delivery
@@ -144,26 +144,26 @@ func deletes(k *kind.Kind, body *handoff.Body) bool {
 
 // Created implements [host.Hooks].Created. Without the charge, an import would overshoot the level at which new
 // processes are refused, until the next garbage collection.
-func (g *Gate) Created(state any) {
-	if g.memory.Level() >= memlimit.Sparing {
-		g.memory.Charge(processBytes + footprint(state))
+func (l *Limiter) Created(state any) {
+	if l.memory.Level() >= memlimit.Sparing {
+		l.memory.Charge(processBytes + footprint(state))
 	}
 }
 
 // Arrived implements [host.Hooks].Arrived.
-func (g *Gate) Arrived(c *image.Content) {
-	if g.memory.Limited() && c.State != nil {
-		g.charge(c, true)
+func (l *Limiter) Arrived(c *image.Content) {
+	if l.memory.Limited() && c.State != nil {
+		l.charge(c, true)
 	}
 }
 
 // charge accounts for a state that has just been decoded, and returns its size. If it can, it instead packs a
 // state that was only checked, so that a node needs no more memory for a process than its record took.
-func (g *Gate) charge(c *image.Content, onlyChecked bool) int {
+func (l *Limiter) charge(c *image.Content, onlyChecked bool) int {
 	size := footprint(c.State)
 
-	if !onlyChecked || !g.worthPacking(c, size) || !c.Repack() {
-		g.memory.Charge(size)
+	if !onlyChecked || !l.worthPacking(c, size) || !c.Repack() {
+		l.memory.Charge(size)
 	}
 
 	return size
@@ -171,13 +171,13 @@ func (g *Gate) charge(c *image.Content, onlyChecked bool) int {
 
 // worthPacking applies long before the pressure does, because sweeps can pack neither the members of a block nor
 // states with pointers.
-func (g *Gate) worthPacking(c *image.Content, size int) bool {
+func (l *Limiter) worthPacking(c *image.Content, size int) bool {
 	from := memlimit.Sparing
 	if size > largeState {
 		from = memlimit.Reclaiming
 	}
 
-	k, level := g.kinds[c.Addr.Kind], g.memory.Usage().Level()
+	k, level := l.kinds[c.Addr.Kind], l.memory.Usage().Level()
 	if k.Activate != nil || level < from {
 		return false
 	}

@@ -1,10 +1,10 @@
-package admission_test
+package readiness_test
 
 import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/node/internal/core/admission"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
 )
 
 func TestJudgeSample(t *testing.T) {
@@ -26,7 +26,7 @@ func TestJudgeSample(t *testing.T) {
 			Failures: []admin.RehearsalFailure{{Process: "purse/a", From: tt.from}},
 		}
 
-		if got := admission.JudgeSample(sample); (got != "") != tt.reject {
+		if got := readiness.JudgeSample(sample); (got != "") != tt.reject {
 			t.Errorf("%s: JudgeSample() = %q, want a reason: %v", name, got, tt.reject)
 		}
 	}

@@ -1,4 +1,4 @@
-package admission
+package readiness
 
 import (
 	"context"
@@ -26,17 +26,17 @@ func (h Hold) err() error {
 }
 
 // Held reports whether the release is compatible, but a [Hold] keeps the node unready.
-func (g *Gate) Held() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Latch) Held() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	return g.hold.Reason != "" && g.closed != nil
+	return l.hold.Reason != "" && l.closed != nil
 }
 
 // await waits until review admits the release or an operator allows it. It reports false if ctx
 // ends first.
-func (g *Gate) await(ctx context.Context, c Cluster, review func() Hold) bool {
-	for nextAsk := time.Now(); !g.Allowed(g.release); {
+func (l *Latch) await(ctx context.Context, c Cluster, review func() Hold) bool {
+	for nextAsk := time.Now(); !l.Allowed(l.release); {
 		h := review()
 		if h.Reason == "" {
 			break
@@ -47,13 +47,13 @@ func (g *Gate) await(ctx context.Context, c Cluster, review func() Hold) bool {
 		if !time.Now().Before(nextAsk) {
 			nextAsk = time.Now().Add(askEvery)
 			if c.Waiver(ctx).Allowed {
-				g.Allow(g.release)
+				l.Allow(l.release)
 
 				break
 			}
 		}
 
-		g.setHold(ctx, h)
+		l.setHold(ctx, h)
 
 		if !clock.Pause(ctx, pollEvery) {
 			return false
@@ -63,23 +63,23 @@ func (g *Gate) await(ctx context.Context, c Cluster, review func() Hold) bool {
 	return true
 }
 
-func (g *Gate) setHold(ctx context.Context, h Hold) {
+func (l *Latch) setHold(ctx context.Context, h Hold) {
 	var before Hold
 
 	h.Reason = wire.Clip(printable(h.Reason), 2*ownership.MaxTextLen)
 	h.Progress = wire.Clip(printable(h.Progress), ownership.MaxTextLen)
 
-	g.update(func() {
-		before = g.hold
-		if g.closed != nil {
-			g.hold, g.closed = h, h.err()
+	l.update(func() {
+		before = l.hold
+		if l.closed != nil {
+			l.hold, l.closed = h, h.err()
 		}
 	})
 
 	switch {
 	case h.Rejected && !before.Rejected:
-		g.log.ErrorContext(ctx, "release was rejected; this node stays unready", "reason", h.Reason)
+		l.log.ErrorContext(ctx, "release was rejected; this node stays unready", "reason", h.Reason)
 	case before.Reason == "":
-		g.log.InfoContext(ctx, "this node stays unready during the automatic rollout", "reason", h.Reason)
+		l.log.InfoContext(ctx, "this node stays unready during the automatic rollout", "reason", h.Reason)
 	}
 }

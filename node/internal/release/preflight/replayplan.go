@@ -15,14 +15,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
-	"github.com/segue-cluster/segue/node/internal/release/trial"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
 
 const (
-	// How many trials a rehearsal aims to run for each handler with messages sampled from live traffic. The
+	// How many replays a rehearsal aims to run for each handler with messages sampled from live traffic. The
 	// samples are spread over the processes of the handler's kind, at least one to each. A process also gets the
 	// samples that were originally sent to it.
-	trialsPerHandler = 1024
+	replaysPerHandler = 1024
 	// For how many keys of a kind a rehearsal aims to run the loader, which supplies the state of a new process.
 	// It is low, since a loader usually queries a database.
 	loadsPerKind = 64
@@ -45,13 +45,13 @@ type comparedHandler struct {
 	name      string // kind.handler
 	wire      string // the name of its message
 	message   *codec.Schema
-	samples   []trial.Sample
+	samples   []replay.Sample
 	given     int           // number of leading samples that an operator supplied; every process gets them
 	skipped   string        // why it is not compared at all
 	replaying time.Duration // spent on sampled turns
 }
 
-// An origin says where the state and the message of a trial come from.
+// An origin says where the state and the message of a replay come from.
 type origin uint8
 
 const (
@@ -72,17 +72,17 @@ func (c *comparer) kind(name string) *comparedKind {
 	for _, handler := range slices.Sorted(maps.Keys(k.Handlers)) {
 		m := k.Handlers[handler]
 		k.handlers = append(k.handlers, &comparedHandler{
-			name: name + "." + handler, wire: handler, message: m.Message, skipped: trial.Untriable(k.Kind, m),
-			samples: slices.Concat(c.given[m], c.svc.Trials.Samples(m)), given: len(c.given[m]),
+			name: name + "." + handler, wire: handler, message: m.Message, skipped: replay.Untriable(k.Kind, m),
+			samples: slices.Concat(c.given[m], c.svc.Replays.Samples(m)), given: len(c.given[m]),
 		})
 	}
 
 	if k.HasInit || slices.Contains(c.other.Inits, name) {
-		k.init = &comparedHandler{name: trial.InitName(name), wire: trial.InitMessage}
+		k.init = &comparedHandler{name: replay.InitName(name), wire: replay.InitMessage}
 	}
 
 	if k.Load != nil {
-		k.loader = &comparedHandler{name: trial.LoaderName(name), wire: trial.LoadMessage}
+		k.loader = &comparedHandler{name: replay.LoaderName(name), wire: replay.LoadMessage}
 	}
 
 	return k
@@ -104,11 +104,11 @@ func (c *comparer) unfit(name string) string {
 	return ""
 }
 
-// begin runs all trials of a process in this release. The subject has no record if only its sampled
-// turns remain. The trials of each handler are adjacent, after those of Init and the loader.
-func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedTrial, error) {
+// begin runs all replays of a process in this release. The subject has no record if only its sampled
+// turns remain. The replays of each handler are adjacent, after those of Init and the loader.
+func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedReplay, error) {
 	why := c.unfit(s.addr.Kind)
-	if why == "" && s.record != nil && (image.Partial(s.record) || len(s.sent) > trial.MaxStateBytes) {
+	if why == "" && s.record != nil && (image.Partial(s.record) || len(s.sent) > replay.MaxStateBytes) {
 		why = "the state is too large to copy whole"
 	}
 
@@ -121,23 +121,23 @@ func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedTrial, err
 	k, turns := c.kind(s.addr.Kind), c.turns[s.addr]
 	delete(c.turns, s.addr)
 
-	list := k.startTrials(s.addr, slices.ContainsFunc(turns, func(t *trial.Turn) bool { return t.Record == nil }))
+	list := k.startReplays(s.addr, slices.ContainsFunc(turns, func(t *replay.Turn) bool { return t.Record == nil }))
 
 	share := c.svc.budget.share(s.addr.Kind, len(s.sent))
 
 	for _, h := range k.handlers {
-		trials := c.turnTrials(k, h, turns)
+		replays := c.turnReplays(k, h, turns)
 
 		if s.record != nil && h.skipped == "" {
-			trials = append(trials, thin(slices.Concat(h.timerTrials(s), k.messageTrials(h, s)), share)...)
+			replays = append(replays, thin(slices.Concat(h.timerReplays(s), k.messageReplays(h, s)), share)...)
 		}
 
-		if s.record != nil && len(trials) == 0 {
-			why := cmp.Or(h.skipped, fmt.Sprintf("the owner has sampled no message of up to %d KiB", trial.MaxSampleBytes>>10))
-			trials = []*comparedTrial{{of: s, handler: h, skipped: why}}
+		if s.record != nil && len(replays) == 0 {
+			why := cmp.Or(h.skipped, fmt.Sprintf("the owner has sampled no message of up to %d KiB", replay.MaxSampleBytes>>10))
+			replays = []*comparedReplay{{of: s, handler: h, skipped: why}}
 		}
 
-		list = append(list, trials...)
+		list = append(list, replays...)
 	}
 
 	for _, t := range list {
@@ -149,13 +149,13 @@ func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedTrial, err
 	return list, nil
 }
 
-// startTrials returns the trials that only create a process. Init is tried for every key. The loader is tried for
+// startReplays returns the replays that only create a process. Init is tried for every key. The loader is tried for
 // random keys, and whenever created says that a sampled turn created the process.
-func (k *comparedKind) startTrials(addr segue.Address, created bool) (list []*comparedTrial) {
+func (k *comparedKind) startReplays(addr segue.Address, created bool) (list []*comparedReplay) {
 	add := func(h *comparedHandler) {
-		t := &comparedTrial{of: &subject{addr: addr}, handler: h, origin: fromStart}
-		t.Trial = trial.Trial{Message: handoff.Body{Name: h.wire}, Loads: h == k.loader}
-		t.skipped = trial.Refusal(k.Kind, &t.Trial)
+		t := &comparedReplay{of: &subject{addr: addr}, handler: h, origin: fromStart}
+		t.Replay = replay.Replay{Message: handoff.Body{Name: h.wire}, Loads: h == k.loader}
+		t.skipped = replay.Refusal(k.Kind, &t.Replay)
 		list = append(list, t)
 	}
 
@@ -170,15 +170,15 @@ func (k *comparedKind) startTrials(addr segue.Address, created bool) (list []*co
 	return list
 }
 
-// turnTrials returns trials that replay the sampled turns of a handler, each with its original time.
-func (c *comparer) turnTrials(k *comparedKind, h *comparedHandler, turns []*trial.Turn) (list []*comparedTrial) {
+// turnReplays returns replays that replay the sampled turns of a handler, each with its original time.
+func (c *comparer) turnReplays(k *comparedKind, h *comparedHandler, turns []*replay.Turn) (list []*comparedReplay) {
 	for _, turn := range turns {
 		if turn.Message.Name != h.wire {
 			continue
 		}
 
-		t := &comparedTrial{of: &subject{addr: turn.Addr}, handler: h, origin: fromTurn}
-		t.Trial = trial.Trial{Message: turn.Message, Now: turn.Now.UnixNano(), Timer: turn.Timer}
+		t := &comparedReplay{of: &subject{addr: turn.Addr}, handler: h, origin: fromTurn}
+		t.Replay = replay.Replay{Message: turn.Message, Now: turn.Now.UnixNano(), Timer: turn.Timer}
 
 		if turn.Record == nil {
 			t.Loads = k.PureLoader && k.Load != nil
@@ -209,13 +209,13 @@ func (c *comparer) open(s *subject, encoded []byte) error {
 	return err
 }
 
-// timerTrials returns trials that fire the next pending timers of a handler, each with the time when it is due.
-func (h *comparedHandler) timerTrials(s *subject) (list []*comparedTrial) {
+// timerReplays returns replays that fire the next pending timers of a handler, each with the time when it is due.
+func (h *comparedHandler) timerReplays(s *subject) (list []*comparedReplay) {
 	for _, timer := range s.record.Timers {
 		if timer.Body.Name == h.wire {
 			due := time.Now().UnixNano() + max(timer.Remaining, 0)
-			list = append(list, &comparedTrial{
-				Trial:   trial.Trial{Message: timer.Body, Now: due, Timer: timer.ID},
+			list = append(list, &comparedReplay{
+				Replay:  replay.Replay{Message: timer.Body, Now: due, Timer: timer.ID},
 				of:      s,
 				handler: h,
 				origin:  fromTimer,
@@ -223,21 +223,21 @@ func (h *comparedHandler) timerTrials(s *subject) (list []*comparedTrial) {
 		}
 	}
 
-	slices.SortFunc(list, func(a, b *comparedTrial) int { return cmp.Compare(a.Now, b.Now) })
+	slices.SortFunc(list, func(a, b *comparedReplay) int { return cmp.Compare(a.Now, b.Now) })
 
 	return list[:min(len(list), timersPerHandler)]
 }
 
-// messageTrials returns trials that send a process its share of a handler's sampled messages. They run on the
+// messageReplays returns replays that send a process its share of a handler's sampled messages. They run on the
 // present state, and so cover states that occur in no sampled turn.
-func (k *comparedKind) messageTrials(h *comparedHandler, s *subject) (list []*comparedTrial) {
-	share := int(max(trialsPerHandler/k.processes, 1))
+func (k *comparedKind) messageReplays(h *comparedHandler, s *subject) (list []*comparedReplay) {
+	share := int(max(replaysPerHandler/k.processes, 1))
 	offset := rand.N(max(len(h.samples), 1))
 
 	for i, sample := range h.samples {
 		if i < h.given || sample.Key == s.addr.Key || (i+offset)%len(h.samples) < share {
-			list = append(list, &comparedTrial{
-				Trial: trial.Trial{Message: sample.Message, Now: time.Now().UnixNano()}, of: s, handler: h, given: i < h.given,
+			list = append(list, &comparedReplay{
+				Replay: replay.Replay{Message: sample.Message, Now: time.Now().UnixNano()}, of: s, handler: h, given: i < h.given,
 			})
 		}
 	}
@@ -249,19 +249,19 @@ func (k *comparedKind) messageTrials(h *comparedHandler, s *subject) (list []*co
 // they have ended, are busy or have grown too large. The request got as far as the address last, which is "" at
 // the end of the shard.
 func (c *comparer) replayRest(ctx context.Context, last string) error {
-	var list []*comparedTrial
+	var list []*comparedReplay
 
 	for addr := range c.turns {
 		if (last != "" && follows(addr, last)) || c.unfit(addr.Kind) != "" {
 			continue
 		}
 
-		trials, err := c.begin(ctx, &subject{addr: addr})
+		replays, err := c.begin(ctx, &subject{addr: addr})
 		if err != nil {
 			return err
 		}
 
-		list = append(list, trials...)
+		list = append(list, replays...)
 	}
 
 	return c.finish(ctx, list)

@@ -1,4 +1,4 @@
-package trial
+package replay
 
 import (
 	"slices"
@@ -240,7 +240,7 @@ func (r *Runner) encode(t *Turn, p *host.Entry, m *kind.Handler, body *handoff.B
 		return err
 	}
 
-	t.Record, err = r.images.EncodeForTrial(&p.Content, p.TimerNames())
+	t.Record, err = r.images.EncodeForReplay(&p.Content, p.TimerNames())
 	if len(t.Record) > MaxStateBytes {
 		return segue.ErrTooLarge
 	}

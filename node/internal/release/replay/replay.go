@@ -1,4 +1,4 @@
-package trial
+package replay
 
 import (
 	"bytes"
@@ -24,16 +24,16 @@ import (
 )
 
 const (
-	trialTimeout = 5 * time.Second
-	// MaxOutcomeBytes limits the reply, state, timers and messages of one trial together.
+	replayTimeout = 5 * time.Second
+	// MaxOutcomeBytes limits the reply, state, timers and messages of one replay together.
 	MaxOutcomeBytes = 512 << 10
 
 	callsOthers = "it calls another process"
 )
 
-// A Trial is a turn on a copy of a process, whose effects are returned instead of applied. It is part of the wire
+// A Replay is a turn on a copy of a process, whose effects are returned instead of applied. It is part of the wire
 // format.
-type Trial struct {
+type Replay struct {
 	Message handoff.Body `msgpack:"m"`
 	Now     int64        `msgpack:"n"` // the turn's time, in Unix nanoseconds
 	Seed    uint64       `msgpack:"s"` // seeds the turn's random numbers
@@ -44,12 +44,12 @@ type Trial struct {
 	Loads bool   `msgpack:"l,omitempty"` // a process without a record starts from the loader
 }
 
-// Host is what trials need of a [host.Host].
+// Host is what replays need of a [host.Host].
 type Host interface {
 	RunOnCopy(c *host.Copy) host.CopyResult
 }
 
-// A Runner runs one trial at a time. The handlers of trials that have timed out may still be running as well.
+// A Runner runs one replay at a time. The handlers of replays that have timed out may still be running as well.
 type Runner struct {
 	host    Host
 	kinds   kind.Set
@@ -60,10 +60,10 @@ type Runner struct {
 	handlerBytes int     // limits the sampled turns of each handler
 	budget       budget
 
-	turn    chan struct{} // holds a token while a trial runs
-	running atomic.Int32  // running trials, including those that timed out
-	calls   atomic.Uint64 // calls from trials to other processes that [Runner.Intercept] has caught
-	stuck   sync.Map      // the set of "kind.handler" names whose latest trial has not returned
+	turn    chan struct{} // holds a token while a replay runs
+	running atomic.Int32  // running replays, including those that timed out
+	calls   atomic.Uint64 // calls from replays to other processes that [Runner.Intercept] has caught
+	stuck   sync.Map      // the set of "kind.handler" names whose latest replay has not returned
 }
 
 // NewRunner returns a runner. The host must be given its [Runner.Observer] and [Runner.Intercept].
@@ -110,7 +110,7 @@ func (r *Runner) Changes() (list []answers.Change) {
 // Try runs a handler on a copy of the process in a record, and encodes the outcome for an audience.
 // Without a record it creates the process. It fails only if ctx ends.
 func (r *Runner) Try(
-	ctx context.Context, addr segue.Address, record *handoff.Record, t *Trial, to image.Audience,
+	ctx context.Context, addr segue.Address, record *handoff.Record, t *Replay, to image.Audience,
 ) (answers.Outcome, error) {
 	k := r.kinds.Kinds[addr.Kind]
 	if k == nil {
@@ -128,22 +128,22 @@ func (r *Runner) Try(
 		return answers.Outcome{}, context.Cause(ctx)
 	}
 
-	late := answers.Outcome{Error: answers.Timeout, Detail: "the handler did not return within " + trialTimeout.String()}
+	late := answers.Outcome{Error: answers.Timeout, Detail: "the handler did not return within " + replayTimeout.String()}
 	name := k.Name + "." + t.Message.Name
 
 	if _, stuck := r.stuck.LoadOrStore(name, struct{}{}); stuck {
 		return late, nil
 	}
 
-	run := &trialRun{
-		runner: r, name: name, kind: k, handler: k.Handlers[t.Message.Name], addr: addr, record: record, trial: *t, to: to,
+	run := &replayRun{
+		runner: r, name: name, kind: k, handler: k.Handlers[t.Message.Name], addr: addr, record: record, replay: *t, to: to,
 		done: make(chan answers.Outcome, 1),
 	}
 	r.running.Add(1)
 
 	go run.isolated(ctx)
 
-	timeout := time.NewTimer(trialTimeout)
+	timeout := time.NewTimer(replayTimeout)
 	defer timeout.Stop()
 
 	select {
@@ -154,23 +154,23 @@ func (r *Runner) Try(
 	}
 }
 
-// A trialRun is one call of [Runner.Try].
-type trialRun struct {
+// A replayRun is one call of [Runner.Try].
+type replayRun struct {
 	runner  *Runner
 	kind    *kind.Kind
 	name    string
-	handler *kind.Handler // nil if the trial only creates the process
+	handler *kind.Handler // nil if the replay only creates the process
 	addr    segue.Address
 	record  *handoff.Record
-	trial   Trial
+	replay  Replay
 	to      image.Audience
 	done    chan answers.Outcome
 }
 
-// isolated is the goroutine of a trial. Application code may panic or end it.
+// isolated is the goroutine of a replay. Application code may panic or end it.
 //
 //go:noinline
-func (x *trialRun) isolated(ctx context.Context) {
+func (x *replayRun) isolated(ctx context.Context) {
 	o := answers.Outcome{Error: answers.Panic, Detail: "runtime.Goexit was called"}
 
 	defer func() {
@@ -195,7 +195,7 @@ func (x *trialRun) isolated(ctx context.Context) {
 	}
 }
 
-func (x *trialRun) run(ctx context.Context) answers.Outcome {
+func (x *replayRun) run(ctx context.Context) answers.Outcome {
 	if x.record == nil {
 		switch content, o := x.start(ctx); {
 		case content == nil:
@@ -227,15 +227,15 @@ func (x *trialRun) run(ctx context.Context) answers.Outcome {
 	return o
 }
 
-func (x *trialRun) handle(content *image.Content, timers []handoff.Timer) answers.Outcome {
-	message, err := codec.DecodeBody(x.handler.Message, &x.trial.Message)
+func (x *replayRun) handle(content *image.Content, timers []handoff.Timer) answers.Outcome {
+	message, err := codec.DecodeBody(x.handler.Message, &x.replay.Message)
 	if err != nil {
 		return answers.Outcome{Error: string(segue.CodeOf(err)), Detail: codec.Clip(err.Error())}
 	}
 
 	res := x.runner.host.RunOnCopy(&host.Copy{
-		Content: content, Timers: timers, Fired: x.trial.Timer, Handler: x.handler, Message: message,
-		Now: time.Unix(0, x.trial.Now), Seed: x.trial.Seed,
+		Content: content, Timers: timers, Fired: x.replay.Timer, Handler: x.handler, Message: message,
+		Now: time.Unix(0, x.replay.Now), Seed: x.replay.Seed,
 	})
 
 	var o answers.Outcome
@@ -260,7 +260,7 @@ func (x *trialRun) handle(content *image.Content, timers []handoff.Timer) answer
 
 // failure returns the outcome for an error: the codes of the kind's declared errors that it matches, and the first
 // HTTP status among them.
-func (x *trialRun) failure(err error) answers.Outcome {
+func (x *replayRun) failure(err error) answers.Outcome {
 	var (
 		codes  []string
 		status int
@@ -276,7 +276,7 @@ func (x *trialRun) failure(err error) answers.Outcome {
 	return answers.Outcome{Error: cmp.Or(strings.Join(codes, ","), answers.Undeclared), Status: status, Detail: codec.Clip(err.Error())}
 }
 
-func (x *trialRun) addEffects(o *answers.Outcome, content *image.Content, res *host.CopyResult) {
+func (x *replayRun) addEffects(o *answers.Outcome, content *image.Content, res *host.CopyResult) {
 	for _, sent := range res.Sent {
 		if _, k, err := x.runner.kinds.Names.Find(sent.To); err == nil {
 			o.Sends = append(o.Sends, answers.Effect{
@@ -312,7 +312,7 @@ func (x *trialRun) addEffects(o *answers.Outcome, content *image.Content, res *h
 	})
 }
 
-func (x *trialRun) message(k *kind.Kind, b handoff.Body) answers.Value {
+func (x *replayRun) message(k *kind.Kind, b handoff.Body) answers.Value {
 	s := k.Handlers[b.Name].Message
 
 	return x.value(s, func(v schema.Version) ([]byte, error) {
@@ -323,7 +323,7 @@ func (x *trialRun) message(k *kind.Kind, b handoff.Body) answers.Value {
 }
 
 // value encodes a state, message or reply in the audience's version. The schema s is nil for one without content.
-func (x *trialRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, error)) answers.Value {
+func (x *replayRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, error)) answers.Value {
 	if s == nil {
 		return answers.Value{}
 	}
@@ -343,11 +343,11 @@ func (x *trialRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, e
 	return v
 }
 
-// Intercept is consulted before a call to a process. It reports whether the calling goroutine runs a trial, and if
-// so marks the trial as one that calls another process. It does not recognize a goroutine that the handler has
+// Intercept is consulted before a call to a process. It reports whether the calling goroutine runs a replay, and if
+// so marks the replay as one that calls another process. It does not recognize a goroutine that the handler has
 // started, because that may be a pool's worker which also serves live turns.
 func (r *Runner) Intercept() bool {
-	if r.running.Load() == 0 || !onTrialStack() {
+	if r.running.Load() == 0 || !onReplayStack() {
 		return false
 	}
 
@@ -356,8 +356,8 @@ func (r *Runner) Intercept() bool {
 	return true
 }
 
-// onTrialStack reports whether the calling goroutine began in [trialRun.isolated].
-func onTrialStack() bool {
+// onReplayStack reports whether the calling goroutine began in [replayRun.isolated].
+func onReplayStack() bool {
 	const outermost = 4 // frames: goexit, the go statement's wrapper, and the function
 
 	pcs := make([]uintptr, 64)
@@ -368,7 +368,7 @@ func onTrialStack() bool {
 		n = runtime.Callers(0, pcs)
 	}
 
-	entry := reflect.ValueOf((*trialRun).isolated).Pointer()
+	entry := reflect.ValueOf((*replayRun).isolated).Pointer()
 
 	return slices.ContainsFunc(pcs[max(n-outermost, 0):n], func(pc uintptr) bool { return runtime.FuncForPC(pc-1).Entry() == entry })
 }

@@ -1,3 +1,0 @@
-// Package trial runs handlers on copies of processes for the gate "answers", and samples the messages
-// and turns to run them with. Package answers compares the outcomes.
-package trial
