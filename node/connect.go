@@ -48,7 +48,7 @@ func (n *Node) connect() {
 		}
 	}
 
-	n.mux = n.peerHandlers()
+	n.handlePeers(&n.mux)
 	n.metrics.Registry.MustRegister(metrics.DroppedLogLines(n.droppedLogLines))
 	n.metrics.Registry.MustRegister(metrics.CheckpointGauges(n.checkpointCheck.Needed, n.checkpointCheck.Problem)...)
 	n.metrics.Registry.MustRegister(metrics.WaitingGauge(n.outbox), &metrics.Collector{

@@ -8,7 +8,20 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/net/rpc"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/calls/keyscan"
+	"github.com/segue-cluster/segue/node/internal/calls/outbox"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/operate/api"
+	"github.com/segue-cluster/segue/node/internal/operate/backup"
+	"github.com/segue-cluster/segue/node/internal/operate/health"
+	"github.com/segue-cluster/segue/node/internal/operate/rewrite"
+	"github.com/segue-cluster/segue/node/internal/release/gates"
+	"github.com/segue-cluster/segue/node/internal/release/hooks"
+	"github.com/segue-cluster/segue/node/internal/release/preflight"
+	"github.com/segue-cluster/segue/node/internal/storage/recall"
+	"github.com/segue-cluster/segue/node/internal/storage/retain"
 )
 
 // serveRPC serves the calls and requests of one peer.
@@ -45,47 +58,44 @@ func (n *Node) servePeer(ctx context.Context, from segue.NodeID, b []byte) ([]by
 	return n.mux.Serve(ctx, from, b)
 }
 
-// peerHandlers maps each request of a peer to the component that answers it.
-func (n *Node) peerHandlers() peer.Mux {
-	return peer.Mux{
-		peer.MethodCompare:     peer.Handle(n.preflight.ServeCompare),
-		peer.MethodCount:       peer.Handle(n.preflight.ServeCount),
-		peer.MethodRehearse:    peer.Handle(n.preflight.ServeRehearse),
-		peer.MethodDryRun:      peer.HandleFrom(n.preflight.ServeDryRun),
-		peer.MethodAnswers:     peer.Handle(n.preflight.ServeAnswers),
-		peer.MethodReplay:      peer.HandleFrom(n.preflight.ServeReplay),
-		peer.MethodMeasure:     peer.Handle(n.preflight.ServeMeasure),
-		peer.MethodUnmeasured:  peer.Handle(n.preflight.ServeUnmeasured),
-		peer.MethodRecall:      peer.Handle(n.recall.Serve),
-		peer.MethodStored:      peer.Handle(n.preflight.ServeStored),
-		peer.MethodCensus:      peer.Handle(n.rewriter.ServeCensus),
-		peer.MethodRewrite:     peer.Handle(n.rewriter.ServeSlice),
-		peer.MethodLoad:        peer.Handle(n.preflight.ServeLoad),
-		peer.MethodHeadroom:    peer.Handle(n.preflight.ServeHeadroom),
-		peer.MethodStore:       peer.Handle(n.preflight.ServeStore),
-		peer.MethodTurns:       peer.Handle(n.gates.ServeTurns),
-		peer.MethodRuns:        peer.Handle(n.gates.ServeRuns),
-		peer.MethodGates:       peer.Handle(n.gates.ServeVerdict),
-		peer.MethodVersion:     peer.HandleFrom(n.watches.ServeVersion),
-		peer.MethodChanged:     peer.Handle(n.watches.ServeChanged),
-		peer.MethodReadNext:    peer.Handle(n.watches.ServeReadNext),
-		peer.MethodWithdraw:    peer.Handle(n.router.ServeWithdrawal),
-		peer.MethodKeys:        peer.Handle(n.scanner.Serve),
-		peer.MethodLeave:       peer.HandleFrom(n.serveLeave),
-		peer.MethodWaiver:      peer.HandleFrom(n.compat.ServeWaiver),
-		peer.MethodChunk:       peer.Handle(n.host.ServeChunk),
-		peer.MethodHooks:       peer.Handle(n.hooks.ServeOffer),
-		peer.MethodBackup:      peer.HandleFrom(n.backups.Serve),
-		peer.MethodOutboxes:    peer.Handle(n.surveyor.Serve),
-		peer.MethodStranded:    peer.Handle(n.compat.ServeStranded),
-		peer.MethodFaultCounts: peer.HandleFrom(n.api.ServeFaultCounts),
-		peer.MethodStalls:      peer.HandleFrom(n.monitor.Serve),
-		peer.MethodFaults:      peer.Handle(n.api.ServeFaults),
-		peer.MethodAbandon:     nil, // only older versions serve it
-		peer.MethodAdmitted:    peer.Handle(n.retainer.ServeAdmitted),
-		peer.MethodRetained:    peer.Handle(n.retainer.Serve),
-		peer.MethodProtection:  peer.Handle(n.serveProtection),
-		peer.MethodRank:        peer.Handle(n.api.ServeRank),
-		peer.MethodDeadSenders: peer.Handle(n.api.ServeDeadSenders),
-	}
+// handlePeers registers the component that answers each request of a peer.
+func (n *Node) handlePeers(m *peer.Mux) {
+	preflight.OpCompare.Handle(m, n.preflight.ServeCompare)
+	preflight.OpCount.Handle(m, n.preflight.ServeCount)
+	preflight.OpRehearse.Handle(m, n.preflight.ServeRehearse)
+	preflight.OpDryRun.HandleFrom(m, n.preflight.ServeDryRun)
+	preflight.OpAnswers.Handle(m, n.preflight.ServeAnswers)
+	preflight.OpReplay.HandleFrom(m, n.preflight.ServeReplay)
+	preflight.OpMeasure.Handle(m, n.preflight.ServeMeasure)
+	preflight.OpUnmeasured.Handle(m, n.preflight.ServeUnmeasured)
+	recall.OpRecall.Handle(m, n.recall.Serve)
+	preflight.OpStored.Handle(m, n.preflight.ServeStored)
+	rewrite.OpCensus.Handle(m, n.rewriter.ServeCensus)
+	rewrite.OpRewrite.Handle(m, n.rewriter.ServeSlice)
+	preflight.OpLoad.Handle(m, n.preflight.ServeLoad)
+	preflight.OpHeadroom.Handle(m, n.preflight.ServeHeadroom)
+	preflight.OpStore.Handle(m, n.preflight.ServeStore)
+	gates.OpTurns.Handle(m, n.gates.ServeTurns)
+	gates.OpRuns.Handle(m, n.gates.ServeRuns)
+	gates.OpGates.Handle(m, n.gates.ServeVerdict)
+	watch.OpVersion.HandleFrom(m, n.watches.ServeVersion)
+	watch.OpChanged.Handle(m, n.watches.ServeChanged)
+	watch.OpReadNext.Handle(m, n.watches.ServeReadNext)
+	router.OpWithdraw.Handle(m, n.router.ServeWithdrawal)
+	keyscan.OpKeys.Handle(m, n.scanner.Serve)
+	api.OpLeave.HandleFrom(m, n.serveLeave)
+	preflight.OpWaiver.HandleFrom(m, n.compat.ServeWaiver)
+	peer.OpChunk.Handle(m, n.host.ServeChunk)
+	hooks.OpHooks.Handle(m, n.hooks.ServeOffer)
+	backup.OpBackup.HandleFrom(m, n.backups.Serve)
+	outbox.OpOutboxes.Handle(m, n.surveyor.Serve)
+	preflight.OpStranded.Handle(m, n.compat.ServeStranded)
+	api.OpFaultCounts.HandleFrom(m, n.api.ServeFaultCounts)
+	health.OpStalls.HandleFrom(m, n.monitor.Serve)
+	api.OpFaults.Handle(m, n.api.ServeFaults)
+	retain.OpAdmitted.Handle(m, n.retainer.ServeAdmitted)
+	retain.OpRetained.Handle(m, n.retainer.Serve)
+	api.OpProtection.Handle(m, n.serveProtection)
+	api.OpRank.Handle(m, n.api.ServeRank)
+	api.OpDeadSenders.Handle(m, n.api.ServeDeadSenders)
 }

@@ -31,7 +31,7 @@ type Scanner struct {
 // keysBytes limits the total size of the keys in one response. The last key may exceed it.
 const keysBytes = 64 << 10
 
-// The bodies of [peer.MethodKeys]. They are part of the wire format.
+// The bodies of [OpKeys]. They are part of the wire format.
 type (
 	// Request asks an owner for the next keys of some shards.
 	Request struct {
@@ -137,7 +137,7 @@ func (sc *Scanner) askForKeys(ctx context.Context, owner segue.NodeID, q *Reques
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 
-	return peer.Ask[Response](ctx, sc.Peers, owner, peer.MethodKeys, q)
+	return OpKeys.Ask(ctx, sc.Peers, owner, q)
 }
 
 // byOwner groups cursors by the owners of their shards. A shard without an owner goes to this node, which reports
@@ -158,6 +158,9 @@ func (sc *Scanner) byOwner(list []shardKeys) map[segue.NodeID][]shardKeys {
 
 	return groups
 }
+
+// OpKeys is answered by [Scanner.Serve].
+const OpKeys = peer.Op[Request, Response](peer.MethodKeys)
 
 // Serve answers with keys of the shards that this node owns.
 func (sc *Scanner) Serve(ctx context.Context, q *Request) (*Response, error) {

@@ -130,7 +130,7 @@ func (s *Surveyor) owners() (owned map[segue.NodeID][]segue.ShardID, err error) 
 
 // ask returns the messages of an owner, or an error unless they are complete for its shards.
 func (s *Surveyor) ask(ctx context.Context, owner segue.NodeID, shards []segue.ShardID) (*SurveyResponse, error) {
-	a, err := peer.Ask[SurveyResponse](ctx, s.Peers, owner, peer.MethodOutboxes, &SurveyRequest{})
+	a, err := OpOutboxes.Ask(ctx, s.Peers, owner, &SurveyRequest{})
 	if errors.Is(err, segue.ErrUnsupported) {
 		// An older version of Segue cannot be surveyed. Receivers forget the IDs of its messages after a fixed time.
 		return &SurveyResponse{}, nil
@@ -148,6 +148,9 @@ func (s *Surveyor) ask(ctx context.Context, owner segue.NodeID, shards []segue.S
 
 	return a, nil
 }
+
+// OpOutboxes is answered by [Surveyor.Serve].
+const OpOutboxes = peer.Op[SurveyRequest, SurveyResponse](peer.MethodOutboxes)
 
 // Serve answers a [SurveyRequest].
 func (s *Surveyor) Serve(context.Context, *SurveyRequest) (*SurveyResponse, error) {

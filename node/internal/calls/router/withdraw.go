@@ -54,11 +54,14 @@ func (rt *Router) withdrawRemote(ctx context.Context, owner segue.NodeID, addr s
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 		defer cancel()
 
-		_, _ = peer.Ask[struct{}](ctx, rt.Peers, owner, peer.MethodWithdraw, w) // best effort; Segue 0.4.0 lacks the method
+		_, _ = OpWithdraw.Ask(ctx, rt.Peers, owner, w) // best effort; Segue 0.4.0 lacks the method
 	}()
 }
 
-// ServeWithdrawal answers [peer.MethodWithdraw].
+// OpWithdraw is answered by [Router.ServeWithdrawal].
+const OpWithdraw = peer.Op[Withdrawal, struct{}](peer.MethodWithdraw)
+
+// ServeWithdrawal answers [OpWithdraw].
 func (rt *Router) ServeWithdrawal(_ context.Context, w *Withdrawal) (*struct{}, error) {
 	rt.withdraw(segue.Address{Kind: w.Kind, Key: w.Key}, w.matches)
 

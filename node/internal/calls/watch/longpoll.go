@@ -25,7 +25,7 @@ const (
 	maxLongPollReply   = wire.MaxBulkFrame / 4
 )
 
-// The bodies of [peer.MethodReadNext]. They are part of the wire format.
+// The bodies of [OpReadNext]. They are part of the wire format.
 type (
 	// ReadNextRequest asks an owner to run a query once the process's version differs from Version.
 	ReadNextRequest struct {
@@ -64,7 +64,7 @@ func (w *Subscription) longPoll(ctx context.Context, q *router.Request) error {
 
 	request := &ReadNextRequest{Kind: q.Addr.Kind, Key: q.Addr.Key, Version: w.version, Query: q.Body}
 
-	a, err := peer.Ask[ReadNextResponse](limited, w.svc.Peers, w.svc.routeOf(q.Addr).Owner, peer.MethodReadNext, request)
+	a, err := OpReadNext.Ask(limited, w.svc.Peers, w.svc.routeOf(q.Addr).Owner, request)
 	if err != nil {
 		w.active = false
 
@@ -75,6 +75,9 @@ func (w *Subscription) longPoll(ctx context.Context, q *router.Request) error {
 
 	return nil
 }
+
+// OpReadNext is answered by [Service.ServeReadNext].
+const OpReadNext = peer.Op[ReadNextRequest, ReadNextResponse](peer.MethodReadNext)
 
 // ServeReadNext answers a long poll.
 func (ws *Service) ServeReadNext(ctx context.Context, b *ReadNextRequest) (*ReadNextResponse, error) {

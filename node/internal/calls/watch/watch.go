@@ -56,7 +56,7 @@ func (ws *Service) Run(ctx context.Context) {
 	ws.notifier.run(ctx)
 }
 
-// The bodies of [peer.MethodVersion] and [peer.MethodChanged]. They are part of the wire format.
+// The bodies of [OpVersion] and [OpChanged]. They are part of the wire format.
 type (
 	// VersionRequest subscribes to the next change of a process.
 	VersionRequest struct {
@@ -82,13 +82,16 @@ func (ws *Service) versionOf(ctx context.Context, addr segue.Address) (uint64, e
 		return ws.version(addr)
 	}
 
-	a, err := peer.Ask[VersionResponse](ctx, ws.Peers, route.Owner, peer.MethodVersion, &VersionRequest{Kind: addr.Kind, Key: addr.Key})
+	a, err := OpVersion.Ask(ctx, ws.Peers, route.Owner, &VersionRequest{Kind: addr.Kind, Key: addr.Key})
 	if err != nil {
 		return 0, err
 	}
 
 	return a.Version, nil
 }
+
+// OpVersion is answered by [Service.ServeVersion].
+const OpVersion = peer.Op[VersionRequest, VersionResponse](peer.MethodVersion)
 
 // ServeVersion returns the version of a process and subscribes the peer to its next change.
 func (ws *Service) ServeVersion(_ context.Context, from segue.NodeID, b *VersionRequest) (*VersionResponse, error) {
@@ -119,10 +122,13 @@ func (ws *Service) version(addr segue.Address) (version uint64, err error) {
 
 // notify sends change notices to a subscribed node.
 func (ws *Service) notify(ctx context.Context, to segue.NodeID, list []notice) error {
-	_, err := peer.Ask[ChangedResponse](ctx, ws.Peers, to, peer.MethodChanged, &ChangedRequest{News: list})
+	_, err := OpChanged.Ask(ctx, ws.Peers, to, &ChangedRequest{News: list})
 
 	return err
 }
+
+// OpChanged is answered by [Service.ServeChanged].
+const OpChanged = peer.Op[ChangedRequest, ChangedResponse](peer.MethodChanged)
 
 // ServeChanged wakes the subscriptions of the processes that a peer reports as changed.
 func (ws *Service) ServeChanged(_ context.Context, b *ChangedRequest) (*ChangedResponse, error) {

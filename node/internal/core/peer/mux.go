@@ -9,34 +9,52 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 )
 
-// A Handler answers the encoded request of a peer.
-type Handler func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error)
+// A handler answers the encoded request of a peer.
+type handler func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error)
 
-// A Mux dispatches the requests of peers by method.
-type Mux map[Method]Handler
+// A Mux dispatches the requests of peers by method. The zero value has no handlers. They must be registered before
+// the first request.
+type Mux struct {
+	handlers [endOfMethods]handler
+}
 
 // Serve decodes a request and runs its handler.
-func (m Mux) Serve(ctx context.Context, from segue.NodeID, b []byte) ([]byte, error) {
+func (m *Mux) Serve(ctx context.Context, from segue.NodeID, b []byte) ([]byte, error) {
 	q, err := codec.Decode[request](b)
 	if err != nil {
 		return nil, err
 	}
 
-	if h := m[q.Method]; h != nil {
-		return h(ctx, from, q.Body)
+	if q.Method >= endOfMethods || m.handlers[q.Method] == nil {
+		return nil, fmt.Errorf("question %d: %w", q.Method, segue.ErrUnsupported)
 	}
 
-	return nil, fmt.Errorf("question %d: %w", q.Method, segue.ErrUnsupported)
+	return m.handlers[q.Method](ctx, from, q.Body)
 }
 
-// Handle adapts a typed function that does not need to know the sender.
-func Handle[Q, A any](f func(context.Context, *Q) (*A, error)) Handler {
-	return HandleFrom(func(ctx context.Context, _ segue.NodeID, q *Q) (*A, error) { return f(ctx, q) })
+// Unserved returns the methods that have no handler.
+func (m *Mux) Unserved() (methods []Method) {
+	for method := Method(1); method < endOfMethods; method++ {
+		if m.handlers[method] == nil {
+			methods = append(methods, method)
+		}
+	}
+
+	return methods
 }
 
-// HandleFrom adapts a typed function that also receives the sender.
-func HandleFrom[Q, A any](f func(context.Context, segue.NodeID, *Q) (*A, error)) Handler {
-	return func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error) {
+// Handle registers a handler that does not need to know the sender.
+func (op Op[Q, A]) Handle(m *Mux, f func(context.Context, *Q) (*A, error)) {
+	op.HandleFrom(m, func(ctx context.Context, _ segue.NodeID, q *Q) (*A, error) { return f(ctx, q) })
+}
+
+// HandleFrom registers a handler that also receives the sender. It panics if the method already has one.
+func (op Op[Q, A]) HandleFrom(m *Mux, f func(context.Context, segue.NodeID, *Q) (*A, error)) {
+	if m.handlers[op] != nil {
+		panic(fmt.Sprintf("peer: method %d has two handlers", op))
+	}
+
+	m.handlers[op] = func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error) {
 		q, err := codec.Decode[Q](body)
 		if err != nil {
 			return nil, err

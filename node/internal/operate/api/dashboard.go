@@ -31,7 +31,7 @@ func (b *Backend) Census(ctx context.Context) []stats.Count {
 
 	// A node that fails to answer is left out.
 	counts, _ := peer.All(ctx, b.hosts(), func(ctx context.Context, _ int, m ownership.Member) (list []stats.Count, _ error) {
-		r, err := peer.Ask[preflight.CountResponse](ctx, b.Peers, m.Node, peer.MethodCount, &preflight.CountRequest{})
+		r, err := preflight.OpCount.Ask(ctx, b.Peers, m.Node, &preflight.CountRequest{})
 		if err != nil {
 			return nil, err
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-// DeadSendersResponse is the wire format of the response to [peer.MethodDeadSenders].
+// DeadSendersResponse is the wire format of the response to [OpDeadSenders].
 type DeadSendersResponse struct {
 	Processes []string         `msgpack:"p"`
 	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // messages that their receiver keeps refusing; Segue 0.2.0 omits them
@@ -29,6 +29,9 @@ func (a *DeadSendersResponse) narrow(f *deadletter.Filter) {
 		return !f.Sender(w.Sender) || !f.Failure(w.Receiver, w.Message, w.Reason)
 	})
 }
+
+// OpDeadSenders is answered by [Backend.ServeDeadSenders].
+const OpDeadSenders = peer.Op[deadletter.Filter, DeadSendersResponse](peer.MethodDeadSenders)
 
 // ServeDeadSenders returns one page, ordered by address, of the local processes with dead letters or waiting
 // messages that match f.
@@ -112,13 +115,13 @@ func (s *deadSearch) nodes() (nodes []segue.NodeID) {
 // ask requests the matching senders from one node. If the list may be incomplete, it returns both the list and an
 // error.
 func (s *deadSearch) ask(ctx context.Context, _ int, node segue.NodeID) (*DeadSendersResponse, error) {
-	a, err := peer.Ask[DeadSendersResponse](ctx, s.b.Peers, node, peer.MethodDeadSenders, &s.Filter)
+	a, err := OpDeadSenders.Ask(ctx, s.b.Peers, node, &s.Filter)
 	if !errors.Is(err, segue.ErrBadRequest) {
 		return a, err
 	}
 
 	// A node before Segue 0.4.0 rejects a filter with any field set. Ask for everything, and filter here.
-	a, err = peer.Ask[DeadSendersResponse](ctx, s.b.Peers, node, peer.MethodDeadSenders, &deadletter.Filter{})
+	a, err = OpDeadSenders.Ask(ctx, s.b.Peers, node, &deadletter.Filter{})
 	if err != nil {
 		return nil, err
 	}

@@ -13,11 +13,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )
 
+// OpProtection asks a node how it protects its state.
+const OpProtection = peer.Op[struct{}, forecast.Protection](peer.MethodProtection)
+
 // Forecast implements [httpapi.Monitor].
 func (b *Backend) Forecast(ctx context.Context) admin.LossForecast {
 	reports := map[string]*forecast.Protection{}
 	everyone := b.membersWhere(func(*ownership.Member) bool { return true })
-	failures := askEach(ctx, b.Peers, everyone, troubleTimeout, peer.MethodProtection, &struct{}{},
+	failures := askEach(ctx, b.Peers, everyone, troubleTimeout, OpProtection, &struct{}{},
 		func(node string, p *forecast.Protection) { reports[node] = p })
 
 	var c forecast.Cluster

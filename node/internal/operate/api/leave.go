@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-// The wire format of [peer.MethodLeave].
+// The wire format of [OpLeave].
 type (
 	// A LeaveRequest names the incarnation that must leave, so that a node that has restarted since then stays.
 	LeaveRequest struct {
@@ -21,6 +21,9 @@ type (
 	// LeaveResponse confirms that the drain begins.
 	LeaveResponse struct{}
 )
+
+// OpLeave makes a node drain and stop.
+const OpLeave = peer.Op[LeaveRequest, LeaveResponse](peer.MethodLeave)
 
 // Leave implements [httpapi.Operator].
 func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
@@ -42,7 +45,7 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 			m.Node, segue.ErrRefused)
 	}
 
-	_, err = peer.Ask[LeaveResponse](ctx, b.Peers, node, peer.MethodLeave, &LeaveRequest{m.Incarnation})
+	_, err = OpLeave.Ask(ctx, b.Peers, node, &LeaveRequest{m.Incarnation})
 	if errors.Is(err, segue.ErrUnsupported) {
 		err = fmt.Errorf("%w: its version of Segue leaves only on SIGTERM", err)
 	}

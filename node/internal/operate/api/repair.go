@@ -83,7 +83,7 @@ func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref
 	}
 
 	if offer != nil { // a request for the end offset frees the offer; if the request fails, the offer expires
-		_, _ = peer.Ask[bulk.Chunk](ctx, b.Peers, offer.Node, peer.MethodChunk, &bulk.Request{ID: offer.ID, Offset: size})
+		_, _ = peer.OpChunk.Ask(ctx, b.Peers, offer.Node, &bulk.Request{ID: offer.ID, Offset: size})
 	}
 
 	return nil, err

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
 )
 
-// The wire format of [peer.MethodRank].
+// The wire format of [OpRank].
 type (
 	// RankRequest asks a node to measure its processes for Window, and to list the busiest, slowest and largest.
 	RankRequest struct {
@@ -26,6 +26,9 @@ type (
 		Processes uint64            `msgpack:"p"`
 	}
 )
+
+// OpRank is answered by [Backend.ServeRank].
+const OpRank = peer.Op[RankRequest, RankResponse](peer.MethodRank)
 
 // ServeRank answers a [RankRequest].
 func (b *Backend) ServeRank(ctx context.Context, r *RankRequest) (*RankResponse, error) {
@@ -52,7 +55,7 @@ func (b *Backend) ServeRank(ctx context.Context, r *RankRequest) (*RankResponse,
 func (b *Backend) Top(ctx context.Context, window time.Duration, limit int) admin.Top {
 	t, request := admin.Top{WindowMS: window.Milliseconds()}, &RankRequest{Window: window, Limit: limit}
 
-	t.Errors = askEach(ctx, b.Peers, b.hosts(), window+troubleTimeout, peer.MethodRank, request, func(node string, r *RankResponse) {
+	t.Errors = askEach(ctx, b.Peers, b.hosts(), window+troubleTimeout, OpRank, request, func(node string, r *RankResponse) {
 		t.Sized += r.Ranking.Sized
 		t.Processes += r.Processes
 		t.Busiest = append(t.Busiest, loadsOf(r.Ranking.Busiest, node, window)...)

@@ -48,8 +48,11 @@ func (b *Backend) WatchTrouble(ctx context.Context) {
 // and older versions of Segue do not support the request.
 func (b *Backend) announce(ctx context.Context, counts *turnstats.FaultCounts) {
 	others := b.membersWhere(func(m *ownership.Member) bool { return m.Node != b.Cluster.ID() })
-	askEach(ctx, b.Peers, others, troubleTimeout, peer.MethodFaultCounts, counts, func(string, *struct{}) {})
+	askEach(ctx, b.Peers, others, troubleTimeout, OpFaultCounts, counts, func(string, *struct{}) {})
 }
+
+// OpFaultCounts is answered by [Backend.ServeFaultCounts].
+const OpFaultCounts = peer.Op[turnstats.FaultCounts, struct{}](peer.MethodFaultCounts)
 
 // ServeFaultCounts records the announcement of a peer.
 func (b *Backend) ServeFaultCounts(_ context.Context, from segue.NodeID, counts *turnstats.FaultCounts) (*struct{}, error) {
@@ -76,6 +79,9 @@ func addCounts(sum *admin.TroubleCounts, c turnstats.FaultCounts) {
 	sum.DeadLetters += c.DeadLetters
 }
 
+// OpFaults is answered by [Backend.ServeFaults].
+const OpFaults = peer.Op[struct{}, turnstats.FaultReport](peer.MethodFaults)
+
 // ServeFaults scans this node's processes for a peer.
 func (b *Backend) ServeFaults(ctx context.Context, _ *struct{}) (*turnstats.FaultReport, error) {
 	if err := b.Lifecycle.Wait(ctx); err != nil {
@@ -87,7 +93,7 @@ func (b *Backend) ServeFaults(ctx context.Context, _ *struct{}) (*turnstats.Faul
 
 // Trouble implements [httpapi.Monitor].
 func (b *Backend) Trouble(ctx context.Context) (t admin.Trouble) {
-	t.Errors = askEach(ctx, b.Peers, b.hosts(), troubleTimeout, peer.MethodFaults,
+	t.Errors = askEach(ctx, b.Peers, b.hosts(), troubleTimeout, OpFaults,
 		&struct{}{}, func(node string, r *turnstats.FaultReport) {
 			addCounts(&t.Counts, r.Counts)
 			t.More = t.More || r.More
@@ -122,7 +128,7 @@ func (b *Backend) membersWhere(match func(*ownership.Member) bool) (list []owner
 // askEach sends a request to all members at once. It calls use for each answer, one at a time and in the order of
 // members, and returns an error text for each member that gave none.
 func askEach[Q, A any](
-	ctx context.Context, peers *peer.Client, members []ownership.Member, timeout time.Duration, method peer.Method, request *Q,
+	ctx context.Context, peers *peer.Client, members []ownership.Member, timeout time.Duration, op peer.Op[Q, A], request *Q,
 	use func(node string, answer *A),
 ) (failures []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -130,7 +136,7 @@ func askEach[Q, A any](
 
 	errs := make([]error, len(members))
 	answers, _ := peer.All(ctx, members, func(ctx context.Context, i int, m ownership.Member) (a *A, _ error) {
-		a, errs[i] = peer.Ask[A](ctx, peers, m.Node, method, request)
+		a, errs[i] = op.Ask(ctx, peers, m.Node, request)
 
 		return a, errs[i]
 	})

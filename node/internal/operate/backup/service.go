@@ -57,7 +57,7 @@ type Service struct {
 	restoring atomic.Bool
 }
 
-// A Request is the wire format of a call of [peer.MethodBackup]. Exactly one field is set.
+// A Request is the wire format of a call of [OpBackup]. Exactly one field is set.
 type Request struct {
 	Hold  *HoldRequest  `msgpack:"h,omitempty"`
 	Copy  *CopyRequest  `msgpack:"c,omitempty"`
@@ -83,6 +83,9 @@ type Response struct {
 	// Ended is why the checked process would be restored without its state.
 	Ended string `msgpack:"ended,omitempty"`
 }
+
+// OpBackup is answered by [Service.Serve].
+const OpBackup = peer.Op[Request, Response](peer.MethodBackup)
 
 // Serve answers a request from the coordinator of a backup or restore, or from another node's [Barrier].
 func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *Response, err error) {
@@ -113,7 +116,7 @@ func ask(ctx context.Context, peers *peer.Client, node segue.NodeID, q *Request)
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 
-	a, err := peer.Ask[Response](ctx, peers, node, peer.MethodBackup, q)
+	a, err := OpBackup.Ask(ctx, peers, node, q)
 	if errors.Is(err, segue.ErrUnsupported) {
 		return nil, fmt.Errorf("node %s runs a version of Segue without backups; upgrade or stop it first: %w",
 			peers.NameOf(node), segue.ErrRefused)

@@ -103,9 +103,12 @@ func (m *Monitor) announce(ctx context.Context, r *Report) {
 	})
 
 	_, _ = peer.All(ctx, others, func(ctx context.Context, _ int, to segue.NodeID) (*struct{}, error) {
-		return peer.Ask[struct{}](ctx, m.Peers, to, peer.MethodStalls, r)
+		return OpStalls.Ask(ctx, m.Peers, to, r)
 	})
 }
+
+// OpStalls is answered by [Monitor.Serve].
+const OpStalls = peer.Op[Report, struct{}](peer.MethodStalls)
 
 // Serve records the announcement of a peer.
 func (m *Monitor) Serve(_ context.Context, from segue.NodeID, r *Report) (*struct{}, error) {

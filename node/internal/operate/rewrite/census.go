@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/wake"
 )
 
@@ -105,7 +106,7 @@ func (s *Service) count(ctx context.Context, shard segue.ShardID, t ownerPeriod)
 	return c
 }
 
-// The bodies of [peer.MethodCensus]. They are part of the wire format.
+// The bodies of [OpCensus]. They are part of the wire format.
 type (
 	// A CensusRequest asks an owner to count its stored processes.
 	CensusRequest struct{}
@@ -117,6 +118,9 @@ type (
 		Problem string          `msgpack:"p"`
 	}
 )
+
+// OpCensus is answered by [Service.ServeCensus].
+const OpCensus = peer.Op[CensusRequest, CensusResponse](peer.MethodCensus)
 
 // ServeCensus starts a scan if counts are missing or have expired, and waits briefly for it.
 func (s *Service) ServeCensus(ctx context.Context, _ *CensusRequest) (*CensusResponse, error) {

@@ -58,7 +58,7 @@ func (s *Service) gather(ctx context.Context, report *admin.StoredVersions) coun
 	members, _ := s.Peers.SplitByRelease("")
 
 	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (*CensusResponse, error) {
-		a, err := peer.Ask[CensusResponse](ctx, s.Peers, m.Node, peer.MethodCensus, &CensusRequest{})
+		a, err := OpCensus.Ask(ctx, s.Peers, m.Node, &CensusRequest{})
 		if errors.Is(err, segue.ErrUnsupported) {
 			return &CensusResponse{Problem: "versions of Segue before 0.4.0 do not count stored processes"}, nil
 		}

@@ -22,7 +22,7 @@ const (
 	retryTimeout = time.Minute // how long a shard is retried without progress
 )
 
-// The bodies of [peer.MethodRewrite]. They are part of the wire format.
+// The bodies of [OpRewrite]. They are part of the wire format.
 type (
 	// A SliceRequest asks an owner to continue the rewrite of a shard.
 	SliceRequest struct {
@@ -110,7 +110,7 @@ func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse
 		s.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[q.Shard].Owner })
 
 		asking, cancel := context.WithTimeout(ctx, peer.Timeout)
-		a, err := peer.Ask[SliceResponse](asking, s.Peers, cmp.Or(owner, s.Cluster.ID()), peer.MethodRewrite, q)
+		a, err := OpRewrite.Ask(asking, s.Peers, cmp.Or(owner, s.Cluster.ID()), q)
 
 		cancel()
 
@@ -122,6 +122,9 @@ func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse
 		}
 	}
 }
+
+// OpRewrite is answered by [Service.ServeSlice].
+const OpRewrite = peer.Op[SliceRequest, SliceResponse](peer.MethodRewrite)
 
 // ServeSlice rewrites outdated processes of a shard for about sliceTime.
 func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceResponse, error) {

@@ -33,7 +33,10 @@ const (
 	checkEvery = time.Second // interval between searches for resets that wait for a hung turn
 )
 
-// Request is the body of [peer.MethodAbandon]. It is part of the wire format.
+// OpAbandon is answered only by Segue 0.5.0 and earlier.
+const OpAbandon = peer.Op[Request, struct{}](peer.MethodAbandon)
+
+// Request is the body of [OpAbandon]. It is part of the wire format.
 type Request struct {
 	Process string `msgpack:"p"`
 }
@@ -108,7 +111,7 @@ func (s *Service) PrepareReset(ctx context.Context, process segue.Address) {
 
 	route, _ := s.Cluster.Route(segue.ShardOf(process, shards), process)
 
-	_, err := peer.Ask[struct{}](ctx, s.Peers, route.Owner, peer.MethodAbandon, &Request{Process: process.String()})
+	_, err := OpAbandon.Ask(ctx, s.Peers, route.Owner, &Request{Process: process.String()})
 	if err != nil && !errors.Is(err, segue.ErrUnsupported) {
 		s.Log.DebugContext(ctx, "failed to ask the owner about a stuck handler", "process", process.String(), "err", err)
 	}

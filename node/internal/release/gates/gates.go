@@ -106,8 +106,11 @@ func (ev *Evaluator) turnsOf(ctx context.Context, node segue.NodeID, q *TurnsReq
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
-	return peer.Ask[TurnsResponse](ctx, ev.Peers, node, peer.MethodTurns, q)
+	return OpTurns.Ask(ctx, ev.Peers, node, q)
 }
+
+// OpGates is answered by [Evaluator.ServeVerdict].
+const OpGates = peer.Op[VerdictRequest, VerdictResponse](peer.MethodGates)
 
 // ServeVerdict returns the latest verdict and totals.
 func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictResponse, error) {
@@ -117,6 +120,9 @@ func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictRes
 
 	return r, nil
 }
+
+// OpTurns is answered by [Evaluator.ServeTurns].
+const OpTurns = peer.Op[TurnsRequest, TurnsResponse](peer.MethodTurns)
 
 // ServeTurns returns this node's statistics since its start.
 func (ev *Evaluator) ServeTurns(_ context.Context, q *TurnsRequest) (*TurnsResponse, error) {

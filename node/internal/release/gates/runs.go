@@ -51,6 +51,9 @@ type packedRuns struct {
 	Faults    *paired.Faults `msgpack:"x,omitempty"` // nil from Segue 0.4.0
 }
 
+// OpRuns is answered by [Evaluator.ServeRuns].
+const OpRuns = peer.Op[RunsRequest, RunsResponse](peer.MethodRuns)
+
 // ServeRuns returns a page of this node's runs.
 func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse, error) {
 	switch q.Span {
@@ -102,7 +105,7 @@ func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs
 type runsSource func(ctx context.Context, node segue.NodeID, q *RunsRequest) (*RunsResponse, error)
 
 func (ev *Evaluator) askRuns(ctx context.Context, node segue.NodeID, q *RunsRequest) (*RunsResponse, error) {
-	return peer.Ask[RunsResponse](ctx, ev.Peers, node, peer.MethodRuns, q)
+	return OpRuns.Ask(ctx, ev.Peers, node, q)
 }
 
 // read fetches all pages.

@@ -180,7 +180,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 			continue
 		}
 
-		r, err := peer.Ask[VerdictResponse](ctx, w.ev.Peers, m.Node, peer.MethodGates, &VerdictRequest{})
+		r, err := OpGates.Ask(ctx, w.ev.Peers, m.Node, &VerdictRequest{})
 
 		switch {
 		case err != nil && rollout.Judged(ro) && len(ro.Gates) > 0: // an outdated pass must not start the next stage

@@ -16,7 +16,7 @@ import (
 // startWait is how long a request to start a rollout waits for a hook before it must be repeated.
 const startWait = 3 * time.Second
 
-// The wire format of [peer.MethodHooks].
+// The wire format of [OpHooks].
 type (
 	// OfferRequest asks a node for its hooks.
 	OfferRequest struct{}
@@ -28,6 +28,9 @@ type (
 		Portable bool   `msgpack:"p"`
 	}
 )
+
+// OpHooks is answered by [Service.ServeOffer].
+const OpHooks = peer.Op[OfferRequest, Offer](peer.MethodHooks)
 
 // ServeOffer tells a peer which hooks this node has.
 func (s *Service) ServeOffer(context.Context, *OfferRequest) (*Offer, error) {
@@ -55,7 +58,7 @@ func (s *Service) offerOf(ctx context.Context, release string) (Offer, error) {
 	_, members := s.Peers.SplitByRelease(release)
 	for _, m := range members {
 		ask, cancel := context.WithTimeout(ctx, startWait)
-		offer, err := peer.Ask[Offer](ask, s.Peers, m.Node, peer.MethodHooks, &OfferRequest{})
+		offer, err := OpHooks.Ask(ask, s.Peers, m.Node, &OfferRequest{})
 
 		cancel()
 

@@ -28,7 +28,7 @@ func (pf *Checker) countAll(ctx context.Context) (census, error) {
 
 	answers, err := peer.All(ctx, slices.Collect(maps.Keys(owners)),
 		func(ctx context.Context, _ int, owner segue.NodeID) (*CountResponse, error) {
-			return peer.Ask[CountResponse](ctx, pf.Peers, owner, peer.MethodCount, &CountRequest{})
+			return OpCount.Ask(ctx, pf.Peers, owner, &CountRequest{})
 		})
 	if err != nil {
 		return nil, err
@@ -61,6 +61,9 @@ func (c census) of(moves []ownership.Move) uint64 {
 
 	return n
 }
+
+// OpCount is answered by [Checker.ServeCount].
+const OpCount = peer.Op[CountRequest, CountResponse](peer.MethodCount)
 
 // ServeCount counts the processes that this node owns, by shard and kind.
 func (pf *Checker) ServeCount(ctx context.Context, _ *CountRequest) (*CountResponse, error) {

@@ -18,7 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
 
-// The bodies of [peer.MethodAnswers], which is [peer.MethodRehearse] with a comparison of behavior. They are part
+// The bodies of [OpAnswers], which is [OpRehearse] with a comparison of behavior. They are part
 // of the wire format.
 type (
 	// AnswersRequest asks an owner to rehearse part of a shard, and to compare behavior.
@@ -88,6 +88,9 @@ type comparedReplay struct {
 	noisy    []answers.Diff
 }
 
+// OpAnswers is answered by [Checker.ServeAnswers].
+const OpAnswers = peer.Op[AnswersRequest, AnswersResponse](peer.MethodAnswers)
+
 // ServeAnswers is [Checker.ServeRehearse] with a comparison of behavior.
 func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*AnswersResponse, error) {
 	c := &comparer{
@@ -111,7 +114,7 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 		}
 	}
 
-	switch a, err := peer.Ask[ReplayResponse](ctx, pf.Peers, c.to.Node, peer.MethodReplay, &ReplayRequest{}); {
+	switch a, err := OpReplay.Ask(ctx, pf.Peers, c.to.Node, &ReplayRequest{}); {
 	case errors.Is(err, segue.ErrUnsupported):
 		c.unable = "the new release runs a version of Segue that cannot compare answers"
 	case err != nil:

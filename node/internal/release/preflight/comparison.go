@@ -12,6 +12,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
+// OpCompare is answered by [Checker.ServeCompare].
+const OpCompare = peer.Op[CompareRequest, CompareResponse](peer.MethodCompare)
+
 // ServeCompare reports how each schema is converted between this node and another.
 func (pf *Checker) ServeCompare(ctx context.Context, q *CompareRequest) (*CompareResponse, error) {
 	list, err := pf.Peers.ManifestsOf(ctx, q.With)
@@ -76,12 +79,12 @@ func (pf *Checker) plannedKinds(
 
 // compared merges the comparisons of two nodes, because each knows only the steps of its own release.
 func (pf *Checker) compared(ctx context.Context, old, next ownership.Member) ([]admin.PlannedKind, error) {
-	theirs, err := peer.Ask[CompareResponse](ctx, pf.Peers, next.Node, peer.MethodCompare, &CompareRequest{With: old.Node})
+	theirs, err := OpCompare.Ask(ctx, pf.Peers, next.Node, &CompareRequest{With: old.Node})
 	if err != nil {
 		return nil, err
 	}
 
-	ours, err := peer.Ask[CompareResponse](ctx, pf.Peers, old.Node, peer.MethodCompare, &CompareRequest{With: next.Node})
+	ours, err := OpCompare.Ask(ctx, pf.Peers, old.Node, &CompareRequest{With: next.Node})
 	if err != nil {
 		return nil, err
 	}

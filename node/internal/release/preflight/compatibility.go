@@ -56,7 +56,7 @@ type ColdStart interface {
 // not delay readiness for long.
 const peerTimeout = 3 * time.Second
 
-// WaiverRequest is the request of [peer.MethodWaiver]. It is part of the wire format.
+// WaiverRequest is the request of [OpWaiver]. It is part of the wire format.
 type WaiverRequest struct {
 	Release string `msgpack:"r"`
 	Allow   bool   `msgpack:"a"` // record an operator's override
@@ -203,7 +203,7 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 	defer cancel()
 
 	counted, err := peer.All(ask, owners, func(ctx context.Context, _ int, id segue.NodeID) (*CountResponse, error) {
-		return peer.Ask[CountResponse](ctx, c.Peers, id, peer.MethodCount, &CountRequest{})
+		return OpCount.Ask(ctx, c.Peers, id, &CountRequest{})
 	})
 
 	var moves []ownership.Move // only shards with processes: empty ones would use up the time
@@ -258,7 +258,7 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum re
 	})
 
 	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, id segue.NodeID) (*readiness.Waiver, error) {
-		return peer.Ask[readiness.Waiver](ctx, c.Peers, id, peer.MethodWaiver, q)
+		return OpWaiver.Ask(ctx, c.Peers, id, q)
 	})
 	if err != nil {
 		c.Log.DebugContext(ctx, "some members did not respond to a release check", "release", q.Release, "err", err)
@@ -272,6 +272,9 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum re
 
 	return sum
 }
+
+// OpWaiver is answered by [Compatibility.ServeWaiver].
+const OpWaiver = peer.Op[WaiverRequest, readiness.Waiver](peer.MethodWaiver)
 
 // ServeWaiver tells a peer whether its release is exempt from the check, and records an override.
 func (c *Compatibility) ServeWaiver(_ context.Context, remote segue.NodeID, q *WaiverRequest) (*readiness.Waiver, error) {

@@ -39,6 +39,9 @@ type DryRunResponse struct {
 	Results []DryRunResult `msgpack:"r"` // one for each record
 }
 
+// OpDryRun is answered by [Checker.ServeDryRun].
+const OpDryRun = peer.Op[DryRunRequest, DryRunResponse](peer.MethodDryRun)
+
 // ServeDryRun converts copies of another node's processes to this release and back.
 func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRunRequest) (*DryRunResponse, error) {
 	source := host.DryRunPeer(from)

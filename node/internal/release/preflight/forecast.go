@@ -64,7 +64,7 @@ func (pf *Checker) predict(ctx context.Context, moves []ownership.Move, counts c
 	}
 
 	_, err := peer.All(ctx, slices.Collect(maps.Keys(targets)), func(ctx context.Context, _ int, id segue.NodeID) (struct{}, error) {
-		a, err := peer.Ask[HeadroomResponse](ctx, pf.Peers, id, peer.MethodHeadroom, &HeadroomRequest{})
+		a, err := OpHeadroom.Ask(ctx, pf.Peers, id, &HeadroomRequest{})
 		if err == nil {
 			targets[id].cpus = a.CPUs
 		}

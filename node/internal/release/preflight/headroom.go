@@ -15,7 +15,7 @@ import (
 // A rollout moves all state to nodes that may have less memory, and during the bake both releases hold it. A node
 // that runs out of memory is killed, so the operator is warned if the state seems not to fit.
 
-// The bodies of [peer.MethodHeadroom]. They are part of the wire format.
+// The bodies of [OpHeadroom]. They are part of the wire format.
 type (
 	// HeadroomRequest asks a node for its memory usage.
 	HeadroomRequest struct{}
@@ -27,6 +27,9 @@ type (
 		CPUs int    `msgpack:"c"` // GOMAXPROCS; 0 from an older version of Segue
 	}
 )
+
+// OpHeadroom is answered by [Checker.ServeHeadroom].
+const OpHeadroom = peer.Op[HeadroomRequest, HeadroomResponse](peer.MethodHeadroom)
 
 // ServeHeadroom answers how much memory this node has.
 func (pf *Checker) ServeHeadroom(context.Context, *HeadroomRequest) (*HeadroomResponse, error) {
@@ -69,7 +72,7 @@ func machineMemory(meminfo string) uint64 {
 // after the loss of one. It returns "" if the state fits or a figure is unknown.
 func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Member) string {
 	ask := func(ctx context.Context, _ int, m ownership.Member) (*HeadroomResponse, error) {
-		return peer.Ask[HeadroomResponse](ctx, pf.Peers, m.Node, peer.MethodHeadroom, &HeadroomRequest{})
+		return OpHeadroom.Ask(ctx, pf.Peers, m.Node, &HeadroomRequest{})
 	}
 
 	old, err := peer.All(ctx, from, ask)

@@ -17,7 +17,7 @@ const (
 	costsOfAShard = 8
 )
 
-// The bodies of [peer.MethodLoad]. They are part of the wire format.
+// The bodies of [OpLoad]. They are part of the wire format.
 type (
 	// LoadRequest asks an owner for its write rate, and what a rollout to a node would cost.
 	LoadRequest struct {
@@ -39,6 +39,9 @@ type costs struct {
 	write, move time.Duration
 	bytes       int
 }
+
+// OpLoad is answered by [Checker.ServeLoad].
+const OpLoad = peer.Op[LoadRequest, LoadResponse](peer.MethodLoad)
 
 // ServeLoad watches this node's writes, and rehearses some written and some random processes.
 func (pf *Checker) ServeLoad(ctx context.Context, q *LoadRequest) (*LoadResponse, error) {
@@ -125,5 +128,5 @@ func (pf *Checker) askLoad(ctx context.Context, owner segue.NodeID, moves []plan
 		}
 	}
 
-	return peer.Ask[LoadResponse](ctx, pf.Peers, owner, peer.MethodLoad, q)
+	return OpLoad.Ask(ctx, pf.Peers, owner, q)
 }

@@ -27,7 +27,7 @@ const (
 	pausePerByte      = 50 * time.Nanosecond
 )
 
-// The bodies of [peer.MethodMeasure]. They are part of the wire format.
+// The bodies of [OpMeasure]. They are part of the wire format.
 type (
 	// MeasureRequest asks an owner how long its oversized processes, those above [statescan.OversizedBytes], would
 	// pause in a move.
@@ -57,7 +57,7 @@ func (pf *Checker) oversizedProcesses(ctx context.Context, release string) ([]ad
 	defer end()
 
 	answers, err := peer.All(ctx, from, func(ctx context.Context, i int, owner ownership.Member) (*MeasureResponse, error) {
-		a, err := peer.Ask[MeasureResponse](ctx, pf.Peers, owner.Node, peer.MethodMeasure, &MeasureRequest{To: to[i%len(to)].Node})
+		a, err := OpMeasure.Ask(ctx, pf.Peers, owner.Node, &MeasureRequest{To: to[i%len(to)].Node})
 
 		switch {
 		case errors.Is(err, segue.ErrUnsupported): // an older version of Segue
@@ -95,6 +95,9 @@ func heavyProcess(owner ownership.Member, p oversized) admin.HeavyProcess {
 		PauseMS: float64(p.Pause) / float64(time.Millisecond),
 	}
 }
+
+// OpMeasure is answered by [Checker.ServeMeasure].
+const OpMeasure = peer.Op[MeasureRequest, MeasureResponse](peer.MethodMeasure)
 
 // ServeMeasure lists the oversized processes that this node owns. It rehearses the largest movable process of each
 // kind, and extrapolates the pauses of the others.

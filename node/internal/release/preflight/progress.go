@@ -8,10 +8,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-// UnmeasuredResponse is the answer to [peer.MethodUnmeasured]. It is part of the wire format.
+// UnmeasuredResponse is the answer to [OpUnmeasured]. It is part of the wire format.
 type UnmeasuredResponse struct {
 	Processes int `msgpack:"n"`
 }
+
+// OpUnmeasured is answered by [Checker.ServeUnmeasured].
+const OpUnmeasured = peer.Op[struct{}, UnmeasuredResponse](peer.MethodUnmeasured)
 
 // ServeUnmeasured reports the progress of [Checker.ServeMeasure].
 func (pf *Checker) ServeUnmeasured(context.Context, *struct{}) (*UnmeasuredResponse, error) {
@@ -23,7 +26,7 @@ func (pf *Checker) measureProgress(ctx context.Context, owners []ownership.Membe
 	const text = "measuring process sizes"
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*UnmeasuredResponse, error) {
-		return peer.Ask[UnmeasuredResponse](ctx, pf.Peers, m.Node, peer.MethodUnmeasured, &struct{}{})
+		return OpUnmeasured.Ask(ctx, pf.Peers, m.Node, &struct{}{})
 	})
 	if err != nil {
 		return text

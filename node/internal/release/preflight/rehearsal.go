@@ -14,7 +14,6 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
@@ -186,13 +185,13 @@ func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *Rehears
 		compare.Rehearse, compare.Known = *q, x.tally.Counts()
 		x.mu.Unlock()
 
-		a, err := peer.Ask[AnswersResponse](ctx, x.svc.Peers, owner, peer.MethodAnswers, &compare)
+		a, err := OpAnswers.Ask(ctx, x.svc.Peers, owner, &compare)
 		if !errors.Is(err, segue.ErrUnsupported) {
 			return a, err
 		}
 	}
 
-	r, err := peer.Ask[RehearseResponse](ctx, x.svc.Peers, owner, peer.MethodRehearse, q)
+	r, err := OpRehearse.Ask(ctx, x.svc.Peers, owner, q)
 	if err != nil {
 		return nil, err
 	}

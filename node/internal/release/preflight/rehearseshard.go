@@ -31,7 +31,7 @@ const (
 	maxFailures = 100
 )
 
-// The bodies of [peer.MethodRehearse]. They are part of the wire format.
+// The bodies of [OpRehearse]. They are part of the wire format.
 type (
 	// RehearseRequest asks an owner to rehearse part of a shard.
 	RehearseRequest struct {
@@ -76,6 +76,9 @@ type rehearsed struct {
 	altered *Failure      // from encoding and decoding on this node; reported unless the target reports a failure
 	replays []*comparedReplay
 }
+
+// OpRehearse is answered by [Checker.ServeRehearse].
+const OpRehearse = peer.Op[RehearseRequest, RehearseResponse](peer.MethodRehearse)
 
 // ServeRehearse rehearses as many processes of an owned shard as the time allows, and at least one batch. The node
 // serves one such request at a time.
@@ -152,7 +155,7 @@ func (x *rehearser) agree(ctx context.Context) error {
 	}
 
 	if err == nil {
-		_, err = peer.Ask[DryRunResponse](ctx, x.svc.Peers, x.to.Node, peer.MethodDryRun, &DryRunRequest{Agree: true})
+		_, err = OpDryRun.Ask(ctx, x.svc.Peers, x.to.Node, &DryRunRequest{Agree: true})
 	}
 
 	return err
@@ -363,7 +366,7 @@ func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]DryRunResult,
 		}
 	}
 
-	a, err := peer.Ask[DryRunResponse](ctx, x.svc.Peers, x.to.Node, peer.MethodDryRun, &q)
+	a, err := OpDryRun.Ask(ctx, x.svc.Peers, x.to.Node, &q)
 
 	switch {
 	case err != nil:

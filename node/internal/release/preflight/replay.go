@@ -16,7 +16,7 @@ import (
 // maxCompareBytes is the size at which a request or response takes no further replay.
 const maxCompareBytes = 256 << 10
 
-// The bodies of [peer.MethodReplay]. They are part of the wire format.
+// The bodies of [OpReplay]. They are part of the wire format.
 type (
 	// A ReplayRequest asks a node to run handlers on copies. It follows a [DryRunRequest] that negotiated the
 	// schema versions. Without copies, it asks which changes of behavior the node's release declares as intended.
@@ -39,6 +39,9 @@ type (
 		Inits  []string `msgpack:"i,omitempty"` // the kinds that declare an Init
 	}
 )
+
+// OpReplay is answered by [Checker.ServeReplay].
+const OpReplay = peer.Op[ReplayRequest, ReplayResponse](peer.MethodReplay)
 
 // ServeReplay runs this release's handlers on copies of another node's processes.
 func (pf *Checker) ServeReplay(ctx context.Context, from segue.NodeID, q *ReplayRequest) (*ReplayResponse, error) {
@@ -99,7 +102,7 @@ func (c *comparer) runThere(ctx context.Context, list []*comparedReplay) ([]answ
 	for len(outcomes) < len(list) {
 		rest := list[len(outcomes):]
 
-		a, err := peer.Ask[ReplayResponse](ctx, c.svc.Peers, c.to.Node, peer.MethodReplay, replayRequest(rest))
+		a, err := OpReplay.Ask(ctx, c.svc.Peers, c.to.Node, replayRequest(rest))
 
 		switch {
 		case err != nil:

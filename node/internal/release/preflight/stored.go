@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-// The bodies of [peer.MethodStored]. They are part of the wire format.
+// The bodies of [OpStored]. They are part of the wire format.
 type (
 	// A StoredRequest has the oldest version that a release reads, by kind.
 	StoredRequest struct {
@@ -68,6 +68,9 @@ func (c *clearedShards) add(shard segue.ShardID, entry clearance) {
 
 	c.shards[shard] = entry
 }
+
+// OpStored is answered by [Checker.ServeStored].
+const OpStored = peer.Op[StoredRequest, StoredResponse](peer.MethodStored)
 
 // ServeStored searches the store for processes of this node that a release could not read.
 func (pf *Checker) ServeStored(ctx context.Context, q *StoredRequest) (*StoredResponse, error) {
@@ -144,7 +147,7 @@ func (pf *Checker) storedRefusals(ctx context.Context, owners []ownership.Member
 	defer end()
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StoredResponse, error) {
-		a, err := peer.Ask[StoredResponse](ctx, pf.Peers, m.Node, peer.MethodStored, q)
+		a, err := OpStored.Ask(ctx, pf.Peers, m.Node, q)
 		if errors.Is(err, segue.ErrUnsupported) { // Segue 0.1.0 stores nothing
 			return &StoredResponse{}, nil
 		}

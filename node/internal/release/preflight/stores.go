@@ -8,10 +8,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-// A StoreResponse answers [peer.MethodStore]. It is part of the wire format.
+// A StoreResponse answers [OpStore]. It is part of the wire format.
 type StoreResponse struct {
 	Unusable string `msgpack:"u,omitempty"` // why the node has not been able to verify its store
 }
+
+// OpStore is answered by [Checker.ServeStore].
+const OpStore = peer.Op[struct{}, StoreResponse](peer.MethodStore)
 
 // ServeStore answers whether this node can use its store.
 func (pf *Checker) ServeStore(context.Context, *struct{}) (*StoreResponse, error) {
@@ -61,7 +64,7 @@ func (pf *Checker) storeFaults(ctx context.Context, members []ownership.Member) 
 	profiles := pf.Cluster.Restricted()
 
 	faults, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (string, error) {
-		if a, err := peer.Ask[StoreResponse](ctx, pf.Peers, m.Node, peer.MethodStore, &struct{}{}); err == nil {
+		if a, err := OpStore.Ask(ctx, pf.Peers, m.Node, &struct{}{}); err == nil {
 			return a.Unusable, nil
 		}
 

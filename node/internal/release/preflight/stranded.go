@@ -19,7 +19,7 @@ import (
 // strandedAdvice ends the refusal of a release that has no handler for pending timers or messages.
 const strandedAdvice = "keep the handler until none is left, or declare its old name with node.RenamedFrom"
 
-// The bodies of [peer.MethodStranded]. They are part of the wire format.
+// The bodies of [OpStranded]. They are part of the wire format.
 type (
 	// A StrandedRequest describes a joining release.
 	StrandedRequest struct {
@@ -36,6 +36,9 @@ type (
 		Example string `msgpack:"e"`
 	}
 )
+
+// OpStranded is answered by [Compatibility.ServeStranded].
+const OpStranded = peer.Op[StrandedRequest, StrandedResponse](peer.MethodStranded)
 
 // ServeStranded finds this node's pending work for handlers that a release has dropped from its kinds.
 func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*StrandedResponse, error) {
@@ -105,7 +108,7 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 	q.Kinds = slices.DeleteFunc(q.Kinds, func(kind string) bool { return slices.Contains(restarted, kind) })
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StrandedResponse, error) {
-		a, err := peer.Ask[StrandedResponse](ctx, c.Peers, m.Node, peer.MethodStranded, q)
+		a, err := OpStranded.Ask(ctx, c.Peers, m.Node, q)
 		if errors.Is(err, segue.ErrUnsupported) { // an older version of Segue; strandedInSample covers it
 			return &StrandedResponse{}, nil
 		}

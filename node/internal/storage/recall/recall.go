@@ -28,7 +28,7 @@ type Service struct {
 	Peers     *peer.Client
 }
 
-// The bodies of [peer.MethodRecall]. They are part of the wire format.
+// The bodies of [OpRecall]. They are part of the wire format.
 type (
 	// Request names one version of a process.
 	Request struct {
@@ -53,13 +53,16 @@ func (rs *Service) Fetch(mirror segue.NodeID, addr segue.Address, ver uint64) ([
 	ctx, cancel := context.WithTimeout(context.Background(), timeout) //nolint:forbidigo // a turn has no context
 	defer cancel()
 
-	a, err := peer.Ask[Response](ctx, rs.Peers, mirror, peer.MethodRecall, &Request{Process: addr.String(), Ver: ver})
+	a, err := OpRecall.Ask(ctx, rs.Peers, mirror, &Request{Process: addr.String(), Ver: ver})
 	if err != nil {
 		return nil, err
 	}
 
 	return peer.Fetch(context.WithoutCancel(ctx), rs.Peers, a.Record, a.Offer) // each chunk has its own timeout
 }
+
+// OpRecall is answered by [Service.Serve].
+const OpRecall = peer.Op[Request, Response](peer.MethodRecall)
 
 // Serve answers an owner that asks for the state of a process.
 func (rs *Service) Serve(ctx context.Context, b *Request) (*Response, error) {

@@ -22,7 +22,7 @@ import (
 // maxRead is the most bytes of a file in one response.
 const maxRead = 256 << 10
 
-// The bodies of [peer.MethodRetained]. They are part of the wire format.
+// The bodies of [OpRetained]. They are part of the wire format.
 type (
 	// A Request reads or discards a file. Without a path, it lists the files.
 	Request struct {
@@ -37,6 +37,9 @@ type (
 		Shelved map[string]uint64 `msgpack:"s,omitempty"` // with the list; see Service.Shelved
 	}
 )
+
+// OpRetained is answered by [Service.Serve].
+const OpRetained = peer.Op[Request, Response](peer.MethodRetained)
 
 // Serve answers a node that acts for an operator.
 func (s *Service) Serve(_ context.Context, q *Request) (*Response, error) {
@@ -82,7 +85,7 @@ func (s *Service) ask(ctx context.Context, node segue.NodeID, q *Request) (*Resp
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 
-	return peer.Ask[Response](ctx, s.Peers, node, peer.MethodRetained, q)
+	return OpRetained.Ask(ctx, s.Peers, node, q)
 }
 
 // Copies implements [httpapi.Copies].

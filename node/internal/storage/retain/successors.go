@@ -83,7 +83,7 @@ type Claim struct {
 	Lost uint64 `msgpack:"x,omitempty"`
 }
 
-// Claims is the request and the response of [peer.MethodAdmitted]. It is part of the wire format.
+// Claims is the request and the response of [OpAdmitted]. It is part of the wire format.
 type Claims struct {
 	List []Claim `msgpack:"l"`
 }
@@ -144,7 +144,7 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 
 // denied returns the claims that an owner does not confirm.
 func (s *Service) denied(ctx context.Context, q question, claims []Claim) []Claim {
-	confirmed, err := peer.Ask[Claims](ctx, s.Peers, q.owner, peer.MethodAdmitted, &Claims{List: claims})
+	confirmed, err := OpAdmitted.Ask(ctx, s.Peers, q.owner, &Claims{List: claims})
 
 	switch {
 	case err == nil:
@@ -155,6 +155,9 @@ func (s *Service) denied(ctx context.Context, q question, claims []Claim) []Clai
 
 	return claims
 }
+
+// OpAdmitted is answered by [Service.ServeAdmitted].
+const OpAdmitted = peer.Op[Claims, Claims](peer.MethodAdmitted)
 
 // ServeAdmitted returns the claims that hold.
 func (s *Service) ServeAdmitted(_ context.Context, q *Claims) (*Claims, error) {
