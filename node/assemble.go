@@ -1,287 +1,177 @@
 package node
 
 import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/file/checkpoint"
-	"github.com/segue-cluster/segue/node/internal/calls/follow"
-	"github.com/segue-cluster/segue/node/internal/calls/gateway"
-	"github.com/segue-cluster/segue/node/internal/calls/keyscan"
-	"github.com/segue-cluster/segue/node/internal/calls/presence"
-	"github.com/segue-cluster/segue/node/internal/calls/router"
-	"github.com/segue-cluster/segue/node/internal/calls/watch"
-	"github.com/segue-cluster/segue/node/internal/core/bulk"
-	"github.com/segue-cluster/segue/node/internal/core/image"
-	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
-	"github.com/segue-cluster/segue/node/internal/core/major"
-	"github.com/segue-cluster/segue/node/internal/core/parking"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
-	"github.com/segue-cluster/segue/node/internal/core/pending"
-	"github.com/segue-cluster/segue/node/internal/core/readiness"
-	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
-	"github.com/segue-cluster/segue/node/internal/operate/health"
-	"github.com/segue-cluster/segue/node/internal/operate/metrics"
-	"github.com/segue-cluster/segue/node/internal/operate/shutdown"
-	"github.com/segue-cluster/segue/node/internal/process/host"
-	"github.com/segue-cluster/segue/node/internal/process/operator"
-	"github.com/segue-cluster/segue/node/internal/process/repack"
-	"github.com/segue-cluster/segue/node/internal/process/statescan"
-	"github.com/segue-cluster/segue/node/internal/process/turnstats"
-	"github.com/segue-cluster/segue/node/internal/process/unpark"
-	"github.com/segue-cluster/segue/node/internal/release/replay"
-	"github.com/segue-cluster/segue/node/internal/storage/coldstart"
-	"github.com/segue-cluster/segue/node/internal/storage/durable"
-	"github.com/segue-cluster/segue/node/internal/storage/persist"
-	"github.com/segue-cluster/segue/node/internal/storage/recall"
-	"github.com/segue-cluster/segue/node/internal/storage/retain"
-	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/internal/net/transport"
+	"github.com/segue-cluster/segue/node/internal/calls"
+	"github.com/segue-cluster/segue/node/internal/core"
+	"github.com/segue-cluster/segue/node/internal/core/job"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/core/metrics"
+	"github.com/segue-cluster/segue/node/internal/operate"
+	"github.com/segue-cluster/segue/node/internal/process"
+	"github.com/segue-cluster/segue/node/internal/release"
+	"github.com/segue-cluster/segue/node/internal/storage"
 )
 
-// assemble builds each component once, from components that exist already. [Node.connect] then closes the cycles.
-// The cluster exists, but does not run yet.
-func (n *Node) assemble(dir *checkpoint.Dir, target store.Store) {
-	n.assembleHost()
-	n.assemblePlugins()
-	n.assembleStorage(dir, target)
-	n.assembleCalls()
-	n.assembleChecks()
-	n.assembleBackground()
-	n.assembleDataPlane()
-	n.assembleOperations()
-	n.assembleRollouts()
-	n.connect()
+// open creates the cluster and the subsystems. It closes what it has opened if it fails.
+func (n *Node) open(shared *core.Config) error {
+	stored := n.storageConfig(shared)
+
+	if err := n.openCluster(shared, stored); err != nil {
+		return err
+	}
+
+	if err := n.assemble(shared, stored); err != nil {
+		return errors.Join(err, n.cluster.Close())
+	}
+
+	return nil
 }
 
-// assembleHost builds the parts that most components share, and the host.
-func (n *Node) assembleHost() {
-	n.metrics = metrics.New()
-	n.readiness = readiness.NewLatch(n.cfg.Release, n.log)
-	n.lifecycle = &lifecycle.State{
-		Cluster: n.cluster,
-		Clock:   n.cfg.Clock,
-		Time:    n.time.Instant,
-		Started: make(chan struct{}),
-		Stopped: make(chan struct{}),
+// assemble builds each subsystem from those below it. The cluster exists, but does not run yet.
+func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
+	checkpoints, err := checkpoint.Open(n.cfg.DataDir, n.cluster.ID(), n.log)
+	if err == nil {
+		checkpoints.Guard(n.cluster.GuardDataDir)
 	}
-	n.peers = &peer.Client{Name: n.name, Cluster: n.cluster, Registry: n.registry}
-	n.catalogs = peer.NewCatalogs(n.catalog(), n.peers)
-	n.consent = &major.Consent{Cluster: n.cluster, Release: n.cfg.Release}
-	n.images = &image.Codec{
-		Kinds:       n.kinds.ImageKinds(),
-		Now:         n.cfg.Clock,
-		Time:        n.time.Instant,
-		Log:         n.log,
-		TrimResidue: n.peers.TrimResidue,
-		PatchBudget: image.PatchBudget(n.memory.Usage().Limit),
-		Consent:     n.consent,
-	}
-	n.pending = pending.NewTable()
-	n.offers = &bulk.Offers{}
-	n.parked = &parking.Registry{}
-	n.host = host.New(host.Config{
-		Kinds:    n.kinds,
-		Registry: n.registry,
-		Images:   n.images,
-		Pending:  n.pending,
-		Offers:   n.offers,
-		Parked:   n.parked,
-		Clock:    n.cfg.Clock,
-		Log:      n.log,
 
-		MirrorEmpty: n.cfg.mirrorsEmptyShards(),
-	})
-
-	if n.cfg.rehearsalOnly != "" {
-		n.withholdAllKinds()
+	// The siblings are checked before the store creates a file that would count as state.
+	if err := errors.Join(err, n.guardSiblings()); err != nil {
+		return err
 	}
+
+	c := core.New(shared, n.cluster)
+	p := process.New(process.Config{MirrorEmpty: n.cfg.mirrorsEmptyShards(), PackIdle: n.cfg.PackIdle, Span: n.turnSpan}, c)
+
+	s, err := storage.New(stored, checkpoints, c, p)
+	if err != nil {
+		return err
+	}
+
+	n.core, n.process, n.storage = c, p, s
+	n.calls = calls.New(calls.Config{Caller: n.caller, Durable: s.DurableKinds(), Flush: s.Flush}, c, p)
+	n.release = release.New(n.releaseConfig(s), c, p)
+	n.operate = operate.New(n.operateConfig(), operate.Below{Core: c, Process: p, Storage: s, Calls: n.calls, Release: n.release})
+
+	c.Metrics.Registry.MustRegister(metrics.DroppedLogLines(n.droppedLogLines))
+	c.AddTask("settings", n.reloadOnHangup)
+	c.AddLoop(n.warnOfIgnoredShards)
+
+	if n.cfg.NotifySocket != "" {
+		c.AddTask("notify", n.notify)
+	}
+
+	err = errors.Join(
+		n.cluster.Handle(transport.RPC, n.calls.ServeRPC),
+		n.cluster.Handle(transport.Handoff, c.Lifecycle.ServeHandoff),
+		n.cluster.Handle(transport.HTTP, n.release.Passed.Serve),
+	)
+	if err != nil {
+		s.Close()
+	}
+
+	return err
 }
 
-// assemblePlugins builds the components that extend the host.
-func (n *Node) assemblePlugins() {
-	n.stats = turnstats.New(n.host, n.kinds, n.cluster.Shards, n.cfg.Clock, n.log)
-	n.replays = replay.NewRunner(n.host, n.kinds, n.images)
-	n.operator = &operator.Service{
-		Kinds:  n.kinds.Kinds,
-		Images: n.images,
-		Offers: n.offers,
-		Driver: n.host.Driver,
-		Fetch:  n.peers.FetchInTurn,
-		Memory: n.memory.Requests,
-	}
-	n.limiter = repack.NewLimiter(n.memory, n.kinds.Kinds)
-	n.packer = &repack.Packer{Host: n.host, Memory: n.memory, Eager: n.cfg.PackIdle, Started: n.lifecycle.Started}
-	n.checker = &statescan.Checker{Host: n.host, Log: n.log, Started: n.lifecycle.Started}
-	n.deferred = &health.Deferred{StillDue: n.host.StillDue}
-	n.unpark = &unpark.Service{
-		Cluster:   n.cluster,
-		Parked:    n.parked,
-		Schemas:   n.registry,
-		Manifests: n.peers.ManifestsOf,
-		Processes: n.lifecycle.Count,
-		Decoded:   n.host.Decoded,
-		Started:   n.lifecycle.Started,
-		Log:       n.log,
-	}
-}
-
-// assembleStorage builds the components that keep state on disk. The target is nil if no kind is durable.
-func (n *Node) assembleStorage(dir *checkpoint.Dir, target store.Store) {
-	n.restorer = &persist.Restorer{
-		Dir:     dir,
-		Cluster: n.cluster,
-		Host:    n.host,
-		Images:  n.images,
-		Log:     n.log,
-		Started: n.lifecycle.Started,
-	}
-	n.retainer = retain.New(retain.Config{
-		Cluster:     n.cluster,
-		Host:        n.host,
-		Images:      n.images,
-		Lifecycle:   n.lifecycle,
-		Peers:       n.peers,
-		Checkpoints: dir,
-		DataDir:     n.cfg.DataDir,
-		Log:         n.log,
-		Synced:      n.storage.synced,
-		Failing:     &n.failing,
-	})
-	n.storage.fitness = durable.Fitness{Cluster: n.cluster, Peers: &n.storage.peers}
-	n.storage.peers.Introduced(n.cluster.ID(), n.introducePolicy(map[string][]byte{}))
-
-	if target != nil {
-		n.assembleWriter(target)
+func (n *Node) coreConfig() (*core.Config, error) {
+	registry, err := n.cfg.registry()
+	if err != nil {
+		return nil, err
 	}
 
-	// A release that is deployed while no other node runs must be able to read the store, and must first run the
-	// before_move hook of an automatic rollout.
-	if target != nil || n.drivesRollouts() {
-		n.coldStart = coldstart.New(coldstart.Config{
-			Release:   n.cfg.Release,
-			Cluster:   n.cluster,
-			Manifest:  n.host.Manifest(),
-			Kinds:     n.kinds.Kinds,
-			Images:    n.images,
-			Lifecycle: n.lifecycle,
-			Readiness: n.readiness,
-			Store:     n.storage.writer,
-			Log:       n.log,
-		})
-	}
-}
-
-// assembleWriter builds the components that only a node with a store has.
-func (n *Node) assembleWriter(target store.Store) {
-	if volume, ok := target.(durable.Volume); ok {
-		n.storage.reserve = durable.Reserve{Volume: volume, Policy: n.storage.policy, Log: n.log}
-	}
-
-	n.storage.writer = durable.NewWriter(durable.Config{
-		Store:      target,
-		Reserve:    &n.storage.reserve,
-		Policy:     n.storage.policy,
-		Peers:      &n.storage.peers,
-		Cluster:    n.cluster,
-		Host:       n.host,
-		Kinds:      n.kinds.Kinds,
-		Images:     n.images,
-		Lifecycle:  n.lifecycle,
-		Retainer:   n.retainer,
-		Fatal:      n.fatal,
-		Log:        n.log,
-		DataDir:    n.cfg.DataDir,
-		FenceEarly: n.cfg.FenceEarly,
-	})
-	n.storage.flush = n.storage.writer.Flush
-	n.storage.describe = n.storage.writer.Describe
-	n.storage.versions = n.storage.writer.StoredVersions
-	n.storage.passivation = n.newPassivation()
-}
-
-// assembleCalls builds the components that carry requests to processes.
-func (n *Node) assembleCalls() {
-	n.router = &router.Router{
-		Name:        n.name,
-		Cluster:     n.cluster,
-		Kinds:       n.kinds.Kinds,
-		Host:        n.host,
-		Pending:     n.pending,
-		Lifecycle:   n.lifecycle,
-		Peers:       n.peers,
-		Log:         n.log,
-		CallTimeout: n.cfg.CallTimeout,
-		Background:  &n.background,
-		Caller:      n.caller,
-		Observe:     n.metrics.ObserveCall,
-		Sessions:    router.NewSessions(n.cluster.Start()),
-		StripZones:  n.images.StripZones,
-		Durable:     n.storage.durableKinds(),
-	}
-	n.watches = watch.New(watch.Config{
-		Cluster:     n.cluster,
-		Lifecycle:   n.lifecycle,
-		Peers:       n.peers,
-		Router:      n.router,
-		CallTimeout: n.cfg.CallTimeout,
-	})
-	n.feeds = &follow.Service{Names: n.kinds.Names, Router: n.router, Watches: n.watches, Log: n.log}
-	n.presence = &presence.Service{Names: n.kinds.Names, Router: n.router, Log: n.log}
-	n.scanner = &keyscan.Scanner{
-		Cluster:     n.cluster,
-		Lifecycle:   n.lifecycle,
-		Peers:       n.peers,
-		CallTimeout: n.cfg.CallTimeout,
-		Flush:       n.storage.flush,
-	}
-	n.gateway = &gateway.Gateway{
-		Memory:         n.memory.Requests,
-		Names:          n.kinds.Names,
-		Peers:          n.peers,
-		Router:         n.router,
-		Watches:        n.watches,
-		Observe:        n.metrics.ObserveCall,
-		Feeds:          n.feeds,
-		Presence:       n.presence,
-		AdmitFollower:  n.memory.AdmitFollower,
-		CountFollowers: n.metrics.CountFollowers,
-	}
-}
-
-// assembleDataPlane builds the components that move state between nodes.
-func (n *Node) assembleDataPlane() {
-	n.recall = &recall.Service{Cluster: n.cluster, Host: n.host, Offers: n.offers, Lifecycle: n.lifecycle, Peers: n.peers}
-	n.rescuer = recall.NewRescuer(n.recall, n.storage.writer, n.log, n.cfg.CallTimeout, n.cfg.HandoffTimeout)
-	n.plane = &dataplane.Plane{
-		Cluster:        n.cluster,
-		Host:           n.host,
-		Kinds:          n.kinds.Kinds,
-		Restorer:       n.restorer,
-		Writer:         n.storage.writer,
-		Retainer:       n.retainer,
-		Memory:         n.memory,
-		Lifecycle:      n.lifecycle,
-		Watches:        n.watches,
-		Log:            n.log,
-		HandoffTimeout: n.cfg.HandoffTimeout,
-		LatencyBudget:  n.cfg.LatencyBudget,
-		Trace:          n.trace,
-		Fatal:          n.fatal,
-		Outboxes:       n.surveyor.Latest,
-		Blocked:        n.rescuer.Blocked,
-		Limits:         n.limiter.Limits(n.host.LimitsOf),
-	}
-	n.drainer = &shutdown.Drainer{
+	return &core.Config{
 		Name:           n.name,
-		Cluster:        n.cluster,
-		Host:           n.host,
-		Restorer:       n.restorer,
-		Writer:         n.storage.writer,
-		Lifecycle:      n.lifecycle,
-		Rescuer:        n.rescuer,
-		Plane:          n.plane,
+		Kinds:          kind.NewSet(definitions(n.cfg.Kinds)),
+		Registry:       registry,
+		Memory:         newGovernor(&n.cfg),
+		Time:           clustertime.New(n.cfg.WallClock, n.cfg.Clock),
+		Clock:          n.cfg.Clock,
 		Log:            n.log,
-		DrainTimeout:   n.cfg.DrainTimeout,
-		SuccessorWait:  n.cfg.SuccessorWait,
 		DataDir:        n.cfg.DataDir,
-		KeepState:      n.cfg.Checkpoint,
+		CallTimeout:    n.cfg.CallTimeout,
+		HandoffTimeout: n.cfg.HandoffTimeout,
+		DrainTimeout:   n.cfg.DrainTimeout,
+		RehearsalOnly:  n.cfg.rehearsalOnly != "",
+		Jobs:           job.Runner{Background: &n.background, Closing: n.closing, Log: n.log},
+		Fatal:          n.fatal,
+		Failing:        &n.failing,
+	}, nil
+}
+
+func newGovernor(cfg *Config) *memlimit.Governor {
+	if cfg.Memory != nil {
+		return memlimit.NewGovernor(memlimit.Func(cfg.Memory))
+	}
+
+	return memlimit.NewGovernor(memlimit.NewProgram())
+}
+
+// drivesRollouts reports whether a node starts the rollout of its release.
+func (c Config) drivesRollouts() bool { return c.AutoRollout && len(c.Kinds) > 0 }
+
+func (n *Node) storageConfig(shared *core.Config) *storage.Config {
+	cfg := &storage.Config{
+		Policy:         n.cfg.policy(),
+		Store:          n.cfg.Store,
+		Announces:      n.cfg.Durability != "",
+		Passivates:     n.cfg.PassivateAfter > 0 || shared.Memory.Usage().Limit > 0,
+		PassivateAfter: n.cfg.PassivateAfter,
+		FenceEarly:     n.cfg.FenceEarly,
+		DrivesRollouts: n.cfg.drivesRollouts(),
+	}
+	cfg.ListPassiveKinds(shared.Kinds, n.cfg.Release)
+
+	return cfg
+}
+
+func (n *Node) releaseConfig(s *storage.Subsystem) *release.Config {
+	cfg := &release.Config{
+		ChecksAnswers:       !n.cfg.AutoRollout && slices.Contains(n.cfg.Rollout.Gates, admin.GateAnswers),
+		TakesTraffic:        n.cfg.Rollout.Traffic,
+		GateCredentialsFile: n.cfg.GateCredentialsFile,
+		Hooks:               n.cfg.RolloutHooks.actions(),
+		HookTimeout:         cmp.Or(n.cfg.RolloutHooks.Timeout, DefaultHookTimeout),
+		HookTokenFile:       n.cfg.RolloutHooks.TokenFile,
+		Webhook:             n.cfg.webhook(),
+		Connections:         func() int { return n.connLimiter.Open() },
+		Stored:              release.Stored{Checkpointed: s.Restorer.Latest(), Refusal: s.Peers.Refusal},
+	}
+
+	if n.cfg.drivesRollouts() {
+		cfg.Policy = new(n.cfg.Rollout.policy())
+	}
+
+	if s.ColdStart != nil { // the interface must not hold a nil pointer
+		cfg.Stored.ColdStart = s.ColdStart
+	}
+
+	if s.Writer != nil {
+		cfg.Stored.Versions, cfg.Stored.Describe = s.Writer.StoredVersions, s.Writer.Describe
+	}
+
+	return cfg
+}
+
+func (n *Node) operateConfig() *operate.Config {
+	return &operate.Config{
+		Zone:           n.cfg.Zone,
+		Machine:        n.cfg.Machine,
+		Terms:          n.cfg.terms(),
+		LatencyBudget:  n.cfg.LatencyBudget,
+		SuccessorWait:  n.cfg.SuccessorWait,
+		Checkpoint:     n.cfg.Checkpoint,
+		CheckpointDir:  n.cfg.checkpointDir(),
+		Protection:     n.cfg.protection(),
+		Trace:          n.trace,
+		Leave:          n.beginLeave,
 		NotifyStopping: n.notifyStopping,
 	}
 }

@@ -58,7 +58,7 @@ func validateCallID(id string) error {
 }
 
 func call[R any](ctx context.Context, n *Node, once, address string, message any) (R, error) {
-	addr, h, err := n.kinds.Names.Resolve(address, message)
+	addr, h, err := n.core.Kinds.Names.Resolve(address, message)
 	if err != nil {
 		return *new(R), err
 	}
@@ -69,7 +69,7 @@ func call[R any](ctx context.Context, n *Node, once, address string, message any
 // Ask is [Call] with an explicit message name, for kinds that handle one Go type under several names. Most code
 // should use [Handle.Call] or [QueryHandle.Call], since a handle already names its message.
 func Ask[R any](ctx context.Context, n *Node, address, name string, message any) (R, error) {
-	addr, k, err := n.kinds.Names.Find(address)
+	addr, k, err := n.core.Kinds.Names.Find(address)
 	if err != nil {
 		return *new(R), err
 	}
@@ -83,7 +83,7 @@ func Ask[R any](ctx context.Context, n *Node, address, name string, message any)
 }
 
 func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h *kind.Handler, message any) (R, error) {
-	callers, deadline, err := n.host.Inherit(ctx, addr)
+	callers, deadline, err := n.process.Host.Inherit(ctx, addr)
 	if err != nil {
 		return *new(R), err
 	}
@@ -95,9 +95,9 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 		defer cancel()
 	}
 
-	q := n.router.Acquire()
+	q := n.calls.Router.Acquire()
 	if err := q.Encode(addr, h, message, reflect.TypeFor[R]()); err != nil {
-		n.router.Release(q)
+		n.calls.Router.Release(q)
 
 		return *new(R), err
 	}
@@ -107,9 +107,9 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 	// Inline lets the handler run on this goroutine. That is ruled out if the caller is itself a handler, whose
 	// turn the called handler could otherwise block, or end with runtime.Goexit.
 	q.Inline = h.NonBlocking && callers == ""
-	err = n.router.Call(ctx, q)
+	err = n.calls.Router.Call(ctx, q)
 	reply := q.Outcome.Reply.Body
-	n.router.Release(q)
+	n.calls.Router.Release(q)
 
 	if err != nil {
 		return *new(R), err
@@ -131,7 +131,7 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 // The sequence ends when ctx is done, when the node stops, or after a permanent error, such as
 // a message that is not a query.
 func Watch[R any](ctx context.Context, n *Node, address string, message any) iter.Seq2[R, error] {
-	addr, h, err := n.kinds.Names.Resolve(address, message)
+	addr, h, err := n.core.Kinds.Names.Resolve(address, message)
 	if err != nil {
 		return func(yield func(R, error) bool) { yield(*new(R), err) }
 	}
@@ -142,9 +142,9 @@ func Watch[R any](ctx context.Context, n *Node, address string, message any) ite
 func subscribe[R any](ctx context.Context, n *Node, addr segue.Address, h *kind.Handler, message any) iter.Seq2[R, error] {
 	var w *watch.Subscription
 
-	err := n.host.RefuseReplay(ctx)
+	err := n.process.Host.RefuseReplay(ctx)
 	if err == nil {
-		w, err = n.watches.Subscribe(addr, h)
+		w, err = n.calls.Watches.Subscribe(addr, h)
 	}
 
 	if err == nil {
@@ -168,10 +168,10 @@ func subscribe[R any](ctx context.Context, n *Node, addr segue.Address, h *kind.
 //
 // Each node scans one shard at a time, and calls to that shard wait during its scan.
 func (n *Node) Keys(ctx context.Context, kindName, prefix string) iter.Seq2[string, error] {
-	addr, k := n.kinds.Names.Canonical(segue.Address{Kind: kindName})
+	addr, k := n.core.Kinds.Names.Canonical(segue.Address{Kind: kindName})
 	if k == nil {
-		return func(yield func(string, error) bool) { yield("", kind.Unknown(n.kinds.Names, kindName)) }
+		return func(yield func(string, error) bool) { yield("", kind.Unknown(n.core.Kinds.Names, kindName)) }
 	}
 
-	return n.scanner.Keys(ctx, addr.Kind, prefix)
+	return n.calls.Scanner.Keys(ctx, addr.Kind, prefix)
 }

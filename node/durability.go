@@ -2,23 +2,14 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/shard/coverage"
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
-	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/diskstore"
 )
 
 // A Durability says whether state is written to a store, and whether callers wait for that.
@@ -38,9 +29,6 @@ const (
 
 // DefaultAsyncBound is the default of [Config].AsyncBound.
 const DefaultAsyncBound = time.Second
-
-// storeFile is the embedded store in the data directory.
-const storeFile = "store.db"
 
 // Durable sets the durability of a kind, overriding that of [Config].
 func Durable(d Durability) KindOption {
@@ -133,150 +121,4 @@ func (c Config) validDurability() error {
 	}
 
 	return errors.Join(errs...)
-}
-
-// storage holds a node's components for durability.
-type storage struct {
-	policy  *durable.Policy
-	peers   durable.Peers
-	fitness durable.Fitness
-	writer  *durable.Writer // nil if no kind is durable
-	reserve durable.Reserve
-	file    *diskstore.Store
-
-	// Methods of the writer, or nil without one.
-	flush    func(context.Context) error
-	describe func(*ownership.Profile)
-	versions func(context.Context, segue.ShardID, func(segue.Address, schema.Version)) error
-
-	passivates  bool // processes may leave memory
-	passivation passivation
-}
-
-// introducePolicy adds the durability policy, if the node has chosen one, to the entries that it sends to each new
-// peer.
-func (n *Node) introducePolicy(entries map[string][]byte) map[string][]byte {
-	if n.storage.policy.Storage != ownership.StorageNone || n.cfg.Durability != "" {
-		entries[durable.ExtPolicy], _ = wire.Marshal(n.storage.policy) // cannot fail: the policy holds only names and numbers
-	}
-
-	return entries
-}
-
-// firstGeneration returns the function that picks a new cluster's generation, above those of all earlier clusters
-// on the same shared store. It returns nil without a shared store.
-func (n *Node) firstGeneration() func(context.Context) (uint64, error) {
-	if n.storage.policy.Storage != ownership.StorageShared {
-		return nil
-	}
-
-	return func(ctx context.Context) (uint64, error) { return durable.FirstGeneration(ctx, n.cfg.Store) }
-}
-
-// openStore returns the configured store, or opens the embedded one. It returns nil if no kind is durable.
-func (n *Node) openStore() (target store.Store, err error) {
-	switch {
-	case n.storage.policy.Storage == ownership.StorageNone:
-	case n.cfg.Store != nil:
-		target = n.cfg.Store
-	default:
-		n.storage.file, err = diskstore.Open(filepath.Join(n.cfg.DataDir, storeFile), diskstore.Options{})
-		if err != nil {
-			return nil, fmt.Errorf("store: %w", err)
-		}
-
-		target = n.storage.file
-	}
-
-	return target, nil
-}
-
-// check returns an error if the store belongs to another node.
-func (s *storage) check() error {
-	if s.writer == nil {
-		return nil
-	}
-
-	return s.writer.Open(context.Background()) //nolint:forbidigo // New has no context, and reads only the local disk
-}
-
-// durableKinds returns whether each kind is stored, or nil without a store.
-func (s *storage) durableKinds() map[string]bool {
-	if s.policy.Storage == ownership.StorageNone {
-		return nil
-	}
-
-	stored := map[string]bool{}
-	for kind, level := range s.policy.Kinds {
-		stored[kind] = level != handoff.Volatile
-	}
-
-	return stored
-}
-
-// synced reports whether the store has every acknowledged write of a kind.
-func (s *storage) synced(kind string) bool {
-	return s.policy.Of(kind) == handoff.Sync && !s.writer.LacksWrites()
-}
-
-// admitProcess returns an error if memory or disk space allow no further process of a kind.
-func (n *Node) admitProcess(kind string) error {
-	return cmp.Or(n.memory.AdmitProcess(), n.storage.reserve.AdmitProcess(kind))
-}
-
-func (s *storage) run(ctx context.Context) error {
-	if s.writer == nil {
-		return nil
-	}
-
-	wait := s.passivation.start(ctx)
-	defer wait()
-
-	return s.writer.Run(ctx)
-}
-
-// close closes the embedded store, unless a write to it hangs.
-func (s *storage) close() {
-	if s.file != nil && (s.writer == nil || s.writer.Lag() == 0) {
-		_ = s.file.Close() // an error loses nothing, because every commit was synced
-	}
-}
-
-// offer returns an earlier incarnation of this node, and those of its shards that this node can resume from a
-// checkpoint or from its store. The leader accepts one incarnation at a time, so if the checkpoint and the store
-// are from different ones, offer returns the older.
-func (n *Node) offer(ctx context.Context) (segue.Incarnation, []segue.ShardID) {
-	inc, shards := n.restorer.Offer(ctx)
-	if n.storage.writer == nil {
-		return inc, shards
-	}
-
-	switch storedInc, stored := n.storage.writer.Offer(ctx); {
-	case storedInc == inc:
-		return inc, slices.Compact(slices.Sorted(slices.Values(slices.Concat(shards, stored))))
-	case storedInc != 0 && (inc == 0 || storedInc < inc):
-		return storedInc, stored
-	}
-
-	return inc, shards
-}
-
-// standings describes the copies that this node can resume. A checkpoint leaves out passive processes, so beside an
-// embedded store it counts only for the shards that are complete there.
-func (n *Node) standings() map[segue.ShardID]coverage.Standing {
-	saved := n.restorer.Standings()
-
-	w := n.storage.writer
-	if w == nil || w.Policy.Storage != ownership.StorageLocal {
-		return saved
-	}
-
-	stored := w.Standings()
-	for id := range stored {
-		if standing, checkpointed := saved[id]; checkpointed {
-			stored[id] = standing
-		}
-	}
-
-	return stored
 }

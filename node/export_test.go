@@ -15,23 +15,23 @@ import (
 // Rest makes a node forget what it does after some minutes without a call.
 func Rest(n *Node) {
 	for i := range n.cluster.Shards() {
-		n.lifecycle.Driver().Inspect(segue.ShardID(i), func(r *handoff.Replica) { r.Sweep(n.cfg.Clock() + int64(handoff.Retention)) })
+		n.core.Lifecycle.Driver().Inspect(segue.ShardID(i), func(r *handoff.Replica) { r.Sweep(n.cfg.Clock() + int64(handoff.Retention)) })
 	}
 
-	n.router.Sessions.Sweep(time.Now().Add(router.SessionIdle + time.Second))
-	n.host.Sweep()
+	n.calls.Router.Sessions.Sweep(time.Now().Add(router.SessionIdle + time.Second))
+	n.process.Host.Sweep()
 }
 
 // Begin starts a rollout, as an operator's request does.
 func Begin(
 	ctx context.Context, n *Node, decide func(t *ownership.Table) (ownership.RolloutStart, segue.Revision, error),
 ) (segue.Revision, error) {
-	return n.api.Begin(ctx, decide)
+	return n.operate.API.Begin(ctx, decide)
 }
 
 // Met returns how many other nodes are known by their schemas.
 func Met(n *Node) (count int) {
-	n.peers.Manifests.Range(func(any, any) bool {
+	n.core.Peers.Manifests.Range(func(any, any) bool {
 		count++
 
 		return true
@@ -42,7 +42,7 @@ func Met(n *Node) (count int) {
 
 // Advance takes a decision about a rollout, as an operator's request does.
 func Advance(ctx context.Context, n *Node, decide func(t *ownership.Table) (ownership.RolloutAdvance, bool, error)) error {
-	return n.api.Advance(ctx, decide)
+	return n.operate.API.Advance(ctx, decide)
 }
 
 // LimitClients simulates an open-file limit for a node that does not run yet.
@@ -61,18 +61,18 @@ func (c Config) AgeCertificate() {
 }
 
 // BackendOf returns the backend of a node's admin API.
-func BackendOf(n *Node) httpapi.AdminBackend { return n.api }
+func BackendOf(n *Node) httpapi.AdminBackend { return n.operate.API }
 
 // PreflightOf returns the part of a node that serves rehearsals.
-func PreflightOf(n *Node) *preflight.Checker { return n.preflight }
+func PreflightOf(n *Node) *preflight.Checker { return n.release.Preflight }
 
 // ClusterNodeID returns the ID of a node.
 func ClusterNodeID(n *Node) segue.NodeID { return n.cluster.ID() }
 
 // ForgeUpdate passes a frame to a mirror as if its owner had sent it, and discards the answer.
 func ForgeUpdate(n *Node, f handoff.Frame) {
-	n.lifecycle.Driver().Inspect(f.Shard, func(r *handoff.Replica) {
+	n.core.Lifecycle.Driver().Inspect(f.Shard, func(r *handoff.Replica) {
 		f.Session = r.View().MirrorSession
-		r.Frame(&f, n.lifecycle.Moment(), new(handoff.Effects))
+		r.Frame(&f, n.core.Lifecycle.Moment(), new(handoff.Effects))
 	})
 }

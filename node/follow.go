@@ -56,7 +56,7 @@ func (s Stream[S, E]) FollowJSON(
 	topic, err := s.topic(n, key)
 	topic.Format = follow.Format{JSON: true, Version: version}
 
-	return followTopic(ctx, n, topic, cmp.Or(err, n.feeds.Check(topic)), after, func(event *json.RawMessage, b *follow.Batch, i int) {
+	return followTopic(ctx, n, topic, cmp.Or(err, n.calls.Feeds.Check(topic)), after, func(event *json.RawMessage, b *follow.Batch, i int) {
 		*event = bytes.Clone(b.JSONOf(i))
 	})
 }
@@ -70,7 +70,7 @@ func followTopic[E any](
 	return func(yield func(stream.Item[E], error) bool) {
 		from, badCursor := eventlog.ParseCursor(after)
 
-		err := errors.Join(badTopic, badCursor, n.host.RefuseReplay(ctx))
+		err := errors.Join(badTopic, badCursor, n.process.Host.RefuseReplay(ctx))
 		if err != nil {
 			yield(stream.Item[E]{}, err)
 
@@ -80,7 +80,7 @@ func followTopic[E any](
 		ctx, cancel := untilStopping(ctx)
 		defer cancel(nil)
 
-		for batches, err := range n.feeds.Follow(ctx, topic, from) {
+		for batches, err := range n.calls.Feeds.Follow(ctx, topic, from) {
 			if (err != nil && !yield(stream.Item[E]{}, err)) || !yieldItems(batches, copier, yield) {
 				return
 			}
@@ -131,7 +131,7 @@ func untilStopping(ctx context.Context) (context.Context, context.CancelCauseFun
 }
 
 func (s Stream[S, E]) topic(n *Node, key string) (follow.Topic, error) {
-	addr, k, err := n.kinds.Names.Find(s.kind + "/" + key)
+	addr, k, err := n.core.Kinds.Names.Find(s.kind + "/" + key)
 	if err == nil {
 		_, err = s.definition(k)
 	}
@@ -151,7 +151,7 @@ func QueryWithCursor[S, M, R, E any](
 
 	topic, badStream := events.topic(n, key)
 	addr, h, badQuery := query.resolve(n, key)
-	callers, deadline, refused := n.host.Inherit(ctx, addr)
+	callers, deadline, refused := n.process.Host.Inherit(ctx, addr)
 
 	err = cmp.Or(badStream, badQuery, refused)
 	if err != nil {
@@ -165,8 +165,8 @@ func QueryWithCursor[S, M, R, E any](
 		defer cancel()
 	}
 
-	q := n.router.Acquire()
-	defer n.router.Release(q)
+	q := n.calls.Router.Acquire()
+	defer n.calls.Router.Release(q)
 
 	q.Callers = callers
 
@@ -175,7 +175,7 @@ func QueryWithCursor[S, M, R, E any](
 		return reply, "", err
 	}
 
-	body, at, err := n.feeds.Answer(ctx, topic, q)
+	body, at, err := n.calls.Feeds.Answer(ctx, topic, q)
 	if err != nil {
 		return reply, "", err
 	}
@@ -186,4 +186,4 @@ func QueryWithCursor[S, M, R, E any](
 }
 
 // Inner is for package live. Applications should not call it.
-func (n *Node) Inner(wire.Inside) *gateway.Gateway { return n.gateway }
+func (n *Node) Inner(wire.Inside) *gateway.Gateway { return n.calls.Gateway }

@@ -131,7 +131,7 @@ func (d declaration[S, M, R]) named(message M) kind.Named {
 }
 
 func (d declaration[S, M, R]) resolve(n *Node, key string) (segue.Address, *kind.Handler, error) {
-	return n.kinds.Names.ResolveName(segue.Address{Kind: d.kind, Key: key}, d.name)
+	return n.core.Kinds.Names.ResolveName(segue.Address{Kind: d.kind, Key: key}, d.name)
 }
 
 func (d declaration[S, M, R]) call(ctx context.Context, n *Node, once, key string, message M) (R, error) {

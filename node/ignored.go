@@ -88,7 +88,7 @@ func mostSimilar(name string, known []string) (best string) {
 // count.
 func (n *Node) warnOfIgnoredShards(ctx context.Context) {
 	unset := n.cfg.Shards == 0 || (n.cfg.defaultShards && n.cfg.Shards == cluster.DefaultShards)
-	if unset || n.lifecycle.Wait(ctx) != nil {
+	if unset || n.core.Lifecycle.Wait(ctx) != nil {
 		return
 	}
 

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,25 +13,31 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/base/clustertime"
-	"github.com/segue-cluster/segue/internal/file/checkpoint"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/internal/text/logqueue"
 	"github.com/segue-cluster/segue/internal/text/releasename"
-	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/core/image"
-	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/calls"
+	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/operate"
+	"github.com/segue-cluster/segue/node/internal/process"
+	"github.com/segue-cluster/segue/node/internal/release"
+	"github.com/segue-cluster/segue/node/internal/storage"
 	"github.com/segue-cluster/segue/takeover"
 )
 
 // A Node is one instance of the application. It is a member of the cluster, hosts processes
 // and routes calls. It is safe for concurrent use.
 type Node struct {
-	components
+	// The subsystems, from the lowest up; see ARCHITECTURE.md.
+	core    *core.Subsystem
+	process *process.Subsystem
+	storage *storage.Subsystem
+	calls   *calls.Subsystem
+	release *release.Subsystem
+	operate *operate.Subsystem
+
+	cluster *cluster.Cluster
 
 	cfg  Config
 	log  *slog.Logger
@@ -85,25 +90,17 @@ func New(cfg Config) (*Node, error) {
 	logQueues := queueLog(&cfg)
 	n := &Node{cfg: cfg, log: cfg.Logger, logQueues: logQueues, closing: make(chan struct{})}
 	n.name = segue.NodeName{App: cfg.App, Release: cfg.Release, Host: hostPart(&cfg)}
-	n.storage.policy = cfg.policy()
 	n.connLimiter = httpapi.NewLobby(httpapi.OpenFiles(), n.log)
 
-	registry, err := cfg.registry()
+	shared, err := n.coreConfig()
 	if err != nil {
 		return nil, err
 	}
 
-	n.time = clustertime.New(cfg.WallClock, cfg.Clock)
-	n.kinds = kind.NewSet(definitions(cfg.Kinds))
-	n.registry = registry
-	n.memory = newGovernor(&n.cfg)
-	n.planPassivation()
-
-	for _, step := range [...]func() error{n.inherit, n.listen, n.openCluster, n.open} {
+	for _, step := range [...]func() error{n.inherit, n.listen, func() error { return n.open(shared) }} {
 		if err := step(); err != nil {
 			n.http.close()
 			n.closeSockets()
-			n.storage.close()
 
 			return nil, fmt.Errorf("node: %w", err)
 		}
@@ -138,97 +135,6 @@ func everywhere(hostname string) bool {
 	ip, err := netip.ParseAddr(hostname)
 
 	return hostname == "" || (err == nil && ip.IsUnspecified())
-}
-
-// openCluster creates the control plane.
-func (n *Node) openCluster() error {
-	if err := n.resolveClusterName(); err != nil {
-		return err
-	}
-
-	keys, files, err := n.cfg.cookieKeys()
-	if err != nil {
-		return fmt.Errorf("cookie: %w", err)
-	}
-
-	manifests, err := wire.Marshal(n.registry.Manifests())
-	if err != nil {
-		return fmt.Errorf("encode the schemas: %w", err)
-	}
-
-	catalog := n.catalog()
-	introduction := n.introducePolicy(map[string][]byte{
-		peer.ExtManifests:   manifests,
-		peer.ExtCatalog:     catalog.Encode(),
-		image.ExtLargeState: {},
-		image.ExtPatches:    {},
-		image.ExtMajors:     {},
-	})
-
-	n.cluster, err = cluster.New(n.withCallbacks(cluster.Config{
-		Name:               n.name,
-		Keys:               keys[0],
-		Accept:             keys[1:],
-		Cookies:            files,
-		Bind:               n.cfg.Bind,
-		Data:               n.cfg.Data,
-		Advertise:          n.cfg.Advertise,
-		AdvertiseDataPort:  n.cfg.AdvertiseDataPort,
-		SharedDir:          n.sharedDir(),
-		Addrs:              ownership.Addrs{Admin: addrOf(n.http.admin), Gateway: addrOf(n.http.gateway), Ops: addrOf(n.http.ops)},
-		Join:               n.cfg.Join,
-		Expect:             cmp.Or(n.cfg.Expect, n.cfg.FormAgain),
-		JoinListsAll:       n.cfg.FormAgain > 0,
-		Terms:              n.cfg.terms(),
-		Voters:             n.cfg.Voters,
-		Shards:             n.cfg.Shards,
-		DataDir:            n.cfg.DataDir,
-		Keeper:             len(n.kinds.Kinds) == 0,
-		FailoverAfter:      n.cfg.FailoverAfter,
-		FenceAfter:         n.cfg.FenceAfter,
-		NoEarlyFence:       !n.cfg.FenceEarly,
-		BalanceAfter:       n.cfg.BalanceAfter,
-		Storage:            n.storage.policy.Storage,
-		FirstGeneration:    n.firstGeneration(),
-		Introduce:          introduction,
-		IgnoreSilentSeeds:  n.cfg.IgnoreSilentSeeds,
-		IgnoreForeignSeeds: n.cfg.IgnoreForeignSeeds,
-		Clock:              n.cfg.Clock,
-		Time:               n.time,
-		Network:            n.cfg.Network,
-		Logger:             n.log,
-		Protocols:          []string{transport.HTTP},
-	}))
-
-	return err
-}
-
-// open opens the checkpoints and the store, and assembles the components. It closes the cluster if it fails.
-func (n *Node) open() error {
-	dir, err := checkpoint.Open(n.cfg.DataDir, n.cluster.ID(), n.log)
-	if err == nil {
-		dir.Guard(n.cluster.GuardDataDir)
-	}
-
-	err = errors.Join(err, n.guardSiblings()) // before openStore creates a file that would count as state
-	target, storeErr := n.openStore()
-
-	n.assemble(dir, target)
-
-	err = errors.Join(
-		err,
-		n.retainer.Open(),
-		storeErr,
-		n.storage.check(),
-		n.cluster.Handle(transport.RPC, n.serveRPC),
-		n.cluster.Handle(transport.Handoff, n.lifecycle.ServeHandoff),
-		n.cluster.Handle(transport.HTTP, n.passed.Serve),
-	)
-	if err != nil {
-		return errors.Join(err, n.cluster.Close())
-	}
-
-	return nil
 }
 
 // Name returns the name of the node.

@@ -35,7 +35,7 @@ func (n *Node) notify(ctx context.Context) error {
 		case !ready:
 			wait = readyEvery
 			words = append(words, extend())
-		case n.lifecycle.Draining.Load():
+		case n.core.Lifecycle.Draining.Load():
 			words = append(words, extend())
 		}
 
@@ -74,16 +74,16 @@ func (n *Node) sendNotify(ctx context.Context, words ...string) {
 
 // statusLine describes the node's condition for "systemctl status".
 func (n *Node) statusLine() string {
-	if err := n.health.Joined(); err != nil {
+	if err := n.operate.Health.Joined(); err != nil {
 		return strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 
-	if err := n.readiness.Err(); err != nil && !n.lifecycle.Draining.Load() {
+	if err := n.core.Readiness.Err(); err != nil && !n.core.Lifecycle.Draining.Load() {
 		return strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 
 	shards, processes := 0, uint64(0)
-	for _, count := range n.lifecycle.Counts() {
+	for _, count := range n.core.Lifecycle.Counts() {
 		shards++
 		processes += count
 	}
@@ -91,7 +91,7 @@ func (n *Node) statusLine() string {
 	does := "serves"
 
 	switch {
-	case n.lifecycle.Draining.Load():
+	case n.core.Lifecycle.Draining.Load():
 		does = "draining; remaining:"
 	case n.leaving():
 		does = "a newer node has the HTTP ports; serving"

@@ -51,12 +51,12 @@ func (q QueryHandle[S, M, R]) Page(ctx context.Context, n *Node, keys KeyRange, 
 
 	_, _, err := q.resolve(n, "any")
 
-	err = errors.Join(err, n.host.RefuseReplay(ctx))
+	err = errors.Join(err, n.process.Host.RefuseReplay(ctx))
 	if err != nil {
 		return Page[R]{}, err
 	}
 
-	found, more, err := n.scanner.Page(ctx, q.kind, keys.Prefix, keys.After, cmp.Or(keys.Limit, defaultPageKeys))
+	found, more, err := n.calls.Scanner.Page(ctx, q.kind, keys.Prefix, keys.After, cmp.Or(keys.Limit, defaultPageKeys))
 	if err != nil {
 		return Page[R]{}, err
 	}

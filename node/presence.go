@@ -160,16 +160,16 @@ const attachedPeerTimeout = 30 * time.Second
 // It does not create the process. After an error, such as [segue.ErrNotFound], the member is not
 // attached. If the process is later restored or recreated, attached members join it again.
 func (n *Node) Attach(ctx context.Context, address, member string) error {
-	addr, _, err := n.kinds.Names.Find(address)
+	addr, _, err := n.core.Kinds.Names.Find(address)
 	target := presence.Target{Addr: addr}
 
-	err = errors.Join(err, n.presence.Check(target, member))
+	err = errors.Join(err, n.calls.Presence.Check(target, member))
 	if err == nil {
 		_, err = Call[presence.Renewed](ctx, n, address, presence.Renewal{Members: []string{member}})
 	}
 
 	if err == nil {
-		n.presence.Hold(ctx, target, member, nil)
+		n.calls.Presence.Hold(ctx, target, member, nil)
 		httpapi.DetectPeerLoss(hijack.Conn(ctx), attachedPeerTimeout)
 	}
 

@@ -1,34 +1,30 @@
 package node
 
 import (
-	"context"
-
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )
 
-// serveProtection reports how this node protects its state, for a forecast of losses.
-func (n *Node) serveProtection(context.Context, *struct{}) (*forecast.Protection, error) {
-	policy := n.cfg.policy()
-	p := &forecast.Protection{
+// protection describes how the settings protect the state, for a forecast of losses.
+func (c Config) protection() forecast.Protection {
+	policy := c.policy()
+	p := forecast.Protection{
 		Kinds:       map[string]forecast.Kind{},
-		DataDir:     n.cfg.DataDir != "",
+		DataDir:     c.DataDir != "",
 		SharedStore: policy.Storage == ownership.StorageShared,
-		StoreBehind: n.storage.writer != nil && n.storage.writer.LacksWrites(),
 		AsyncBound:  policy.Bound,
-		AutoRollout: n.cfg.AutoRollout,
-		Unversioned: releasename.Version(n.cfg.Release) == unversioned,
-		Bakes:       n.cfg.Rollout.Bake != NoBake,
-		NeedMirror:  n.plane.Mirrored(),
+		AutoRollout: c.AutoRollout,
+		Unversioned: releasename.Version(c.Release) == unversioned,
+		Bakes:       c.Rollout.Bake != NoBake,
 	}
 
-	for i := range n.cfg.Kinds {
-		k := &n.cfg.Kinds[i].def
+	for i := range c.Kinds {
+		k := &c.Kinds[i].def
 		p.Kinds[k.Name] = forecast.Kind{
 			Durability: policy.Of(k.Name), DurabilitySet: k.Durability != nil, Mirrored: k.Mirrors > 0, MirrorsSet: k.MirrorsSet,
 		}
 	}
 
-	return p, nil
+	return p
 }

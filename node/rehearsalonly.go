@@ -1,14 +1,5 @@
 package node
 
-import (
-	"fmt"
-	"maps"
-	"slices"
-
-	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/node/internal/core/kind"
-)
-
 // rehearsalCluster is the cluster name of nodes with --rehearsal-only, which keeps them from joining a real
 // cluster.
 const rehearsalCluster = "segue-rehearsal"
@@ -28,13 +19,4 @@ func isolate(c *Config) {
 	c.AutoRollout = false
 	c.Rollout = RolloutPolicy{}
 	c.RolloutHooks = RolloutHooks{}
-}
-
-// withholdAllKinds keeps handlers from running on the processes of a node with --rehearsal-only, so that they stay
-// as they were restored from the backup.
-func (n *Node) withholdAllKinds() {
-	n.host.Withhold(kind.RehearsalOnly, &kind.Withholding{
-		Kinds: slices.Collect(maps.Keys(n.kinds.Kinds)),
-		Why:   fmt.Errorf("this node runs with --rehearsal-only: %w", segue.ErrRefused),
-	})
 }

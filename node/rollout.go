@@ -198,18 +198,3 @@ func (h *RolloutHooks) validate() error {
 
 	return errors.Join(append(errs, err)...)
 }
-
-// drivesRollouts reports whether this node starts the rollout of its release.
-func (n *Node) drivesRollouts() bool { return n.cfg.AutoRollout && len(n.kinds.Kinds) > 0 }
-
-func (n *Node) driveRollouts(ctx context.Context) {
-	if n.rollouts != nil {
-		n.rollouts.Run(ctx)
-	}
-}
-
-func (n *Node) guardColdStart(ctx context.Context) {
-	if n.coldStart != nil {
-		n.coldStart.Run(ctx)
-	}
-}

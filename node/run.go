@@ -7,11 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/text/logqueue"
-	"github.com/segue-cluster/segue/node/internal/core/control"
-	"github.com/segue-cluster/segue/node/internal/operate/api"
 )
 
 var errRunning = errors.New("node: Close was called on a running node; cancel the context of Run instead")
@@ -30,11 +26,11 @@ func (n *Node) Close() error {
 
 	defer n.released.Store(true)
 
-	close(n.lifecycle.Stopped)
+	close(n.core.Lifecycle.Stopped)
 
 	n.http.close()
 	n.closeSockets()
-	n.storage.close()
+	n.storage.Close()
 
 	return n.cluster.Close()
 }
@@ -105,7 +101,8 @@ func (n *Node) run(ctx context.Context) error {
 
 	var parts, ports sync.WaitGroup
 
-	errs := make(chan error, 16)
+	handlers := n.handlers() // created first, because the task that reloads the settings updates their tokens
+	errs := make(chan error, len(n.core.Tasks())+len(handlers)+1)
 	run := func(wg *sync.WaitGroup, ctx context.Context, what string, f func(context.Context) error) {
 		wg.Go(func() {
 			if err := f(ctx); err != nil {
@@ -115,28 +112,12 @@ func (n *Node) run(ctx context.Context) error {
 		})
 	}
 
-	run(&parts, base, "compatibility", n.compat.Task(n.restorer.Latest()))
-	parts.Go(func() { n.memory.Run(base, n.log) })
-	handlers := n.handlers() // created first, because the reload loop started below updates their tokens
-
-	for _, p := range n.parts() {
-		run(&parts, base, p.name, p.run)
-	}
-
-	for _, loop := range n.loops() {
-		parts.Go(func() { loop(base) })
+	for _, task := range n.core.Tasks() {
+		run(&parts, base, task.Name, task.Run)
 	}
 
 	if n.sockets != nil {
 		run(&parts, staying, "takeover", n.takeOver)
-	}
-
-	if n.kinds.WantsMirrors() {
-		run(&parts, base, "mirrors", func(ctx context.Context) error { return control.AllowMirrors(ctx, n.cluster, n.log) })
-	}
-
-	if n.cfg.NotifySocket != "" {
-		run(&parts, base, "notify", n.notify)
 	}
 
 	for ln, h := range handlers {
@@ -152,11 +133,11 @@ func (n *Node) run(ctx context.Context) error {
 	case <-ctx.Done():
 		n.spareFiles.release()
 
-		unready = n.health.NeverReady()
+		unready = n.operate.Health.NeverReady()
 
 		leave()
 
-		by, undrained = n.drainer.Drain(base)
+		by, undrained = n.operate.Drainer.Drain(base)
 	case <-base.Done():
 	}
 
@@ -165,8 +146,8 @@ func (n *Node) run(ctx context.Context) error {
 	ports.Wait()
 	stop(nil)
 	parts.Wait()
-	close(n.lifecycle.Stopped) // ends followers and watchers before the wait for slow handlers and hooks
-	stuck := n.drainer.AwaitHandlers(by)
+	close(n.core.Lifecycle.Stopped) // ends followers and watchers before the wait for slow handlers and hooks
+	stuck := n.operate.Drainer.AwaitHandlers(by)
 	retained := n.releaseState()
 	close(errs)
 
@@ -178,53 +159,18 @@ func (n *Node) releaseState() error {
 	n.background.Wait()
 	n.spareFiles.release()
 
-	retained := n.retainer.Exit(n.drainer.Evidence())
+	retained := n.storage.Retainer.Exit(n.operate.Drainer.Evidence())
 
-	if n.drainer.Left() {
+	if n.operate.Drainer.Left() {
 		if err := n.recordTakeover(handedOver); err != nil {
 			n.log.Warn("failed to record that this instance has handed over its state", "err", err)
 		}
 	}
 
 	n.closeSockets()
-	n.storage.close()
+	n.storage.Close()
 
 	return retained
-}
-
-// A part is a component's main loop. An error from it stops the node.
-type part struct {
-	name string
-	run  func(context.Context) error
-}
-
-func (n *Node) parts() []part {
-	return []part{
-		{"cluster", n.cluster.Run},
-		{"data", n.plane.Run},
-		{"restore", func(ctx context.Context) error { return n.restorer.Finish(ctx, n.lifecycle) }},
-		{"store", n.storage.run},
-		{"sweep", n.sweep},
-		{"state check", n.checker.Run},
-		{"idle packing", n.packer.Run},
-		{"settings", n.reloadOnHangup},
-		{"gates", n.gates.Run},
-		{"unpark", n.unpark.Run},
-	}
-}
-
-// loops returns the main loops that cannot fail. A node that only rehearses has none that would fire
-// a timer, deliver a message or run a hook.
-func (n *Node) loops() []func(context.Context) {
-	if n.cfg.rehearsalOnly != "" {
-		return []func(context.Context){n.surveyor.Run}
-	}
-
-	return []func(context.Context){
-		n.host.RunTimers, n.retries.Run, n.probation.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
-		n.catalogs.Run, n.guardColdStart, n.guard.Run, n.guard.RunCheck, n.api.WatchTrouble, n.monitor.Run, n.runWebhook, n.rescuer.Run,
-		n.warnOfIgnoredShards, n.rewriter.Run, n.retainer.Run, n.checkpointCheck.Run, n.unblock.Run,
-	}
 }
 
 // runError joins the errors of the components and of the shutdown with the cause for which base was canceled.
@@ -258,27 +204,6 @@ func (n *Node) fatal(err error) {
 	}
 }
 
-// sweep periodically frees idle client sessions, expired subscriptions and stale data of the host.
-func (n *Node) sweep(ctx context.Context) error {
-	tick := time.NewTicker(handoff.Retention / 2)
-	defer tick.Stop()
-
-	for {
-		select {
-		case now := <-tick.C:
-			n.router.Sessions.Sweep(now)
-			n.cluster.Table(n.host.SweepPlans)
-
-			if n.lifecycle.Driver() != nil {
-				n.host.Sweep()
-				n.watches.Changes.Sweep(now)
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
 // leaveKey is the key under which a context stores its own cancel function.
 type leaveKey struct{}
 
@@ -304,18 +229,11 @@ func leaveFunc(ctx context.Context) context.CancelFunc {
 	return nil
 }
 
-// serveLeave begins the drain at an operator's request, which any node may relay.
-func (n *Node) serveLeave(ctx context.Context, from segue.NodeID, b *api.LeaveRequest) (*api.LeaveResponse, error) {
-	if b.Inc != n.cluster.Inc() {
-		return nil, fmt.Errorf("%s has restarted since the request: %w", n.name, segue.ErrRefused)
-	}
-
+// beginLeave begins the drain of a running node, as the end of Run's context does.
+func (n *Node) beginLeave() {
 	n.stopMu.Lock()
 	leave := n.leave
 	n.stopMu.Unlock()
 
-	n.log.InfoContext(ctx, "leave requested by an operator", "asked", n.peers.NameOf(from))
 	leave()
-
-	return &api.LeaveResponse{}, nil
 }

@@ -83,16 +83,16 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 
 	all := map[net.Listener]http.Handler{}
 	if n.http.ops != nil {
-		all[n.http.ops] = httpapi.Ops(n.health, n.metrics.Handler())
+		all[n.http.ops] = httpapi.Ops(n.operate.Health, n.core.Metrics.Handler())
 	}
 
 	if n.http.gateway != nil {
-		n.http.calls = httpapi.Gateway(n.gateway, httpapi.Options{
-			RemoteOwner: n.gateway.RemoteOwner,
+		n.http.calls = httpapi.Gateway(n.calls.Gateway, httpapi.Options{
+			RemoteOwner: n.calls.Gateway.RemoteOwner,
 			Token:       n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
-			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.gateway.Methods(),
-			Limited: n.cfg.limitedGatewayTokens(), Streams: n.gateway, StreamTypes: n.gateway.Streams(), Memory: n.memory.Requests,
-			AdmitFollower: n.memory.AdmitFollower, CountFollowers: n.metrics.CountFollowers("gateway"),
+			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.calls.Gateway.Methods(),
+			Limited: n.cfg.limitedGatewayTokens(), Streams: n.calls.Gateway, StreamTypes: n.calls.Gateway.Streams(), Memory: n.core.Memory.Requests,
+			AdmitFollower: n.core.Memory.AdmitFollower, CountFollowers: n.core.Metrics.CountFollowers("gateway"),
 		})
 		all[n.http.gateway] = n.withClientTrace(n.http.calls)
 
@@ -103,11 +103,11 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 	}
 
 	if n.http.admin != nil {
-		n.http.operators = httpapi.Admin(n.api, httpapi.Options{
-			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(n.api, n.log), Backups: n.backups,
-			Limited: n.cfg.limitedAdminTokens(), Announce: n.api.Announce,
-			Streams: n.gateway, Closing: n.closing, Memory: n.memory.Requests,
-			Copies: n.retainer,
+		n.http.operators = httpapi.Admin(n.operate.API, httpapi.Options{
+			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(n.operate.API, n.log), Backups: n.operate.Backups,
+			Limited: n.cfg.limitedAdminTokens(), Announce: n.operate.API.Announce,
+			Streams: n.calls.Gateway, Closing: n.closing, Memory: n.core.Memory.Requests,
+			Copies: n.storage.Retainer,
 		})
 		all[n.http.admin] = n.http.operators
 	}
@@ -124,7 +124,7 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 	}
 
 	if ln != n.http.ops {
-		c.Unavailable = n.drainer.Unavailable
+		c.Unavailable = n.operate.Drainer.Unavailable
 	}
 
 	if _, unix := ln.Addr().(*net.UnixAddr); !unix && ln != n.http.ops {
@@ -181,8 +181,8 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	defer stop()
 
 	splitting := n.splitterConfig()
-	n.routes.IsProbe = splitting.AboutNode
-	server.Handler = n.routes.Wrap(server.Handler)
+	n.release.Routes.IsProbe = splitting.AboutNode
+	server.Handler = n.release.Routes.Wrap(server.Handler)
 
 	// Up to here, the handler runs on the node that serves a request. The wrappers below run on the client's node.
 	n.receiveTraffic(serving, server, ln)
@@ -213,7 +213,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		defer cancel()
 
 		hijacked.Drain(closing)
-		n.passed.Drain(closing)
+		n.release.Passed.Drain(closing)
 		leave()
 	})
 

@@ -1,10 +1,6 @@
 package node
 
-import (
-	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
-	"github.com/segue-cluster/segue/node/internal/process/host"
-)
+import "github.com/segue-cluster/segue/node/internal/process/host"
 
 // Served reports whether every node that can own processes of a kind defines this release's
 // version of a message, which is given as a value of its type. Use it to enable a feature only
@@ -13,20 +9,11 @@ import (
 //
 // It never blocks, and is false until this node has joined and has heard from the members of other
 // releases. It fails if this release does not define the kind or the message.
-func (n *Node) Served(kind string, message any) (bool, error) { return n.host.Served(kind, message) }
+func (n *Node) Served(kind string, message any) (bool, error) {
+	return n.process.Host.Served(kind, message)
+}
 
 // Served is [Node.Served] for a handler. It is the untyped form of [Handle.Served], which most code should use.
 func (t *Turn) Served(kind string, message any) (bool, error) {
 	return (*host.Turn)(t).Served(kind, message)
-}
-
-func (n *Node) everywhere(kind, message string) bool {
-	return n.lifecycle.Driver() != nil && n.catalogs.Everywhere(peer.MessageName(kind, message))
-}
-
-func (n *Node) catalog() peer.Catalog {
-	c := peer.Catalog{Release: n.cfg.Release, Heads: map[string]schema.Version{}}
-	n.kinds.EachMessage(func(kind, message string, version schema.Version) { c.Heads[peer.MessageName(kind, message)] = version })
-
-	return c
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/segue-cluster/segue/node/internal/storage"
 )
 
 // takeoverFile names the file in a data directory that records the socket path Config.Takeover. Directories with
@@ -75,7 +77,7 @@ func holdsState(dir string) bool {
 
 	for _, e := range entries {
 		numbered, _ := filepath.Match("checkpoint.[0-9]*", e.Name())
-		if numbered || e.Name() == "checkpoint" || (e.Name() == storeFile && !left) {
+		if numbered || e.Name() == "checkpoint" || (e.Name() == storage.StoreFile && !left) {
 			return true
 		}
 	}

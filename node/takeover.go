@@ -185,10 +185,10 @@ func (n *Node) closeSockets() {
 
 // serves reports whether requests may be sent to this node.
 func (n *Node) serves() bool {
-	return !slices.ContainsFunc(n.health.Ready(), func(c httpapi.Check) bool { return c.Err != nil })
+	return !slices.ContainsFunc(n.operate.Health.Ready(), func(c httpapi.Check) bool { return c.Err != nil })
 }
 
 // leaving reports whether clients should reconnect, because this node is draining or a newer node has its ports.
 func (n *Node) leaving() bool {
-	return n.lifecycle.Draining.Load() || (n.sockets != nil && n.sockets.Replaced())
+	return n.core.Lifecycle.Draining.Load() || (n.sockets != nil && n.sockets.Replaced())
 }

@@ -29,7 +29,7 @@ func (n *Node) receiveTraffic(serving context.Context, server *http.Server, ln n
 		server.BaseContext = func(net.Listener) context.Context { return base }
 	}
 
-	n.passed.Open(base, serving, server)
+	n.release.Passed.Open(base, serving, server)
 }
 
 func (n *Node) splitterConfig() traffic.Config {
@@ -53,8 +53,8 @@ func defaultLocalPaths() []string {
 
 // split returns the clients that this node passes on, and a channel that is closed when that may have changed.
 func (n *Node) split() (split traffic.Split, changed <-chan struct{}) {
-	if n.lifecycle.Driver() == nil { // the table may be outdated
-		return traffic.Split{}, n.lifecycle.Started
+	if n.core.Lifecycle.Driver() == nil { // the table may be outdated
+		return traffic.Split{}, n.core.Lifecycle.Started
 	}
 
 	changed = n.cluster.Changed()

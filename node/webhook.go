@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -26,8 +25,4 @@ func (c Config) validWebhook() error {
 	_, err := endpoint.Token()
 
 	return err
-}
-
-func (n *Node) runWebhook(ctx context.Context) {
-	(&hooks.Webhook{Cluster: n.cluster, Lifecycle: n.lifecycle, Log: n.log, Endpoint: n.cfg.webhook()}).Run(ctx)
 }

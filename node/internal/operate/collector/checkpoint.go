@@ -1,4 +1,4 @@
-package metrics
+package collector
 
 import "github.com/prometheus/client_golang/prometheus"
 

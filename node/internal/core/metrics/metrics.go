@@ -14,7 +14,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/percpu"
-	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // Metrics holds a node's Prometheus metrics. No label names a process or a shard.
@@ -29,7 +28,7 @@ type Metrics struct {
 	sessions  *prometheus.CounterVec
 	calls     *prometheus.CounterVec
 	Dropped   *prometheus.CounterVec
-	failures  *prometheus.CounterVec
+	Failures  *prometheus.CounterVec
 	followers *prometheus.GaugeVec
 	Turns     *TurnTimes
 	ok        *percpu.Values[atomic.Uint64] // successful calls that Collect has not yet added to calls
@@ -70,7 +69,7 @@ func New() *Metrics {
 			Name: "segue_given_up_total",
 			Help: "Dropped timers, disabled activation hooks, and messages between processes that became dead letters.",
 		}, []string{"what"}),
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+		Failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_background_failures_total",
 			Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter or dropped.",
 		}, []string{"outcome"}),
@@ -79,15 +78,11 @@ func New() *Metrics {
 		}, []string{"via"}),
 		Turns: newTurnTimes(), ok: percpu.New[atomic.Uint64](),
 	}
-	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.failures, m.followers, m.Turns)
+	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.Failures, m.followers, m.Turns)
 	m.Registry.MustRegister(m.differed)
 
 	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
 		m.Dropped.WithLabelValues(what) // a series must exist at 0 for its first increase to show
-	}
-
-	for _, outcome := range [...]host.Failure{host.Retried, host.DeadLettered, host.Dropped} {
-		m.failures.WithLabelValues(string(outcome))
 	}
 
 	for _, result := range [...]string{"committed", "aborted", "not opened", "recovered"} {
@@ -103,15 +98,6 @@ const (
 	DroppedMessage    = "message"
 	DroppedActivation = "activation"
 )
-
-// ObserveFailure counts a timer or sent message that failed in its handler.
-func (m *Metrics) ObserveFailure(outcome host.Failure) {
-	m.failures.WithLabelValues(string(outcome)).Inc()
-
-	if outcome == host.DeadLettered {
-		m.Dropped.WithLabelValues(DroppedMessage).Inc()
-	}
-}
 
 // CountFollowers returns a function that adjusts the number of followers that connect in one way.
 func (m *Metrics) CountFollowers(via string) func(delta float64) {

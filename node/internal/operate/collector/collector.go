@@ -1,4 +1,4 @@
-package metrics
+package collector
 
 import (
 	"log/slog"

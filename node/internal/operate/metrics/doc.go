@@ -1,2 +1,0 @@
-// Package metrics exports the Prometheus metrics of a node.
-package metrics

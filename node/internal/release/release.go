@@ -1,0 +1,259 @@
+package release
+
+import (
+	"context"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/core"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/process"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/release/autorollout"
+	"github.com/segue-cluster/segue/node/internal/release/gates"
+	"github.com/segue-cluster/segue/node/internal/release/hooks"
+	"github.com/segue-cluster/segue/node/internal/release/preflight"
+	"github.com/segue-cluster/segue/node/internal/release/replay"
+	"github.com/segue-cluster/segue/node/internal/release/resources"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
+	"github.com/segue-cluster/segue/node/internal/release/traffic"
+)
+
+// Config holds the settings of the subsystem.
+type Config struct {
+	// Policy is set if the node starts the rollout of its release.
+	Policy *autorollout.Policy
+	// ChecksAnswers is set if the node evaluates the gate "answers" before it turns ready, without a rollout.
+	ChecksAnswers bool
+	// TakesTraffic is set if the node takes clients from other nodes as the target of a rollout.
+	TakesTraffic        bool
+	GateCredentialsFile string
+
+	Hooks         map[admin.Hook]hooks.Action
+	HookTimeout   time.Duration
+	HookTokenFile string
+	Webhook       hooks.Endpoint
+
+	// Connections counts the open connections of the gateway and of the service's server.
+	Connections func() int
+	Stored      Stored
+}
+
+// Stored describes the state that the node has on disk.
+type Stored struct {
+	// Checkpointed is the incarnation whose checkpoint the node will restore, or 0.
+	Checkpointed segue.Incarnation
+	// ColdStart is nil if the node has neither a store nor a [Config].Policy.
+	ColdStart preflight.ColdStart
+	// Versions and Describe are nil without a store. See [preflight.Config].
+	Versions func(context.Context, segue.ShardID, func(segue.Address, schema.Version)) error
+	Describe func(*ownership.Profile)
+	Refusal  func(t *ownership.Table, from, to *ownership.Member) error
+}
+
+// Subsystem holds the components that judge releases. It is complete after [Subsystem.Connect].
+type Subsystem struct {
+	Preflight *preflight.Checker
+	Compat    *preflight.Compatibility
+	Guard     *preflight.AnswersGuard
+	Gates     *gates.Evaluator
+	Routes    *routestats.Stats
+	Passed    *traffic.Receiver
+	Hooks     *hooks.Service
+	Rollouts  *autorollout.Driver // nil without a Policy
+
+	checksAnswers bool
+}
+
+// New builds the subsystem, and registers its requests and loops with c.
+func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
+	s := &Subsystem{Routes: &routestats.Stats{}, Passed: &traffic.Receiver{Enabled: cfg.TakesTraffic}, checksAnswers: cfg.ChecksAnswers}
+
+	s.Preflight = newPreflight(&cfg.Stored, c, p)
+	s.Gates = newGates(cfg, s.Routes, c, p)
+	s.Hooks = newHooks(cfg, c)
+	s.addReadiness(cfg, c, p)
+
+	return s
+}
+
+// An Operator carries out what this subsystem decides.
+type Operator interface {
+	autorollout.Backend
+
+	// CheckAnswers evaluates the gate "answers" for a release.
+	CheckAnswers(ctx context.Context, release string, progress func(admin.Rehearsal)) (passed bool, err error)
+}
+
+// Connect completes the subsystem with the components above it, before the node runs. The function explain adds to a
+// reason whatever keeps shards from moving, and fit returns why the node cannot serve passed clients.
+func (s *Subsystem) Connect(operator Operator, explain func(reason string) string, fit func() error) {
+	s.Passed.Fit = fit
+
+	if s.checksAnswers {
+		s.Guard.Check = operator.CheckAnswers
+	}
+
+	if s.Rollouts != nil {
+		s.Rollouts.Backend, s.Rollouts.Explain = operator, explain
+	}
+}
+
+// addReadiness builds the components that keep a joining node unready until its release is accepted.
+func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subsystem) {
+	s.Compat = &preflight.Compatibility{
+		Set:       c.Kinds,
+		Name:      c.Name,
+		Cluster:   c.Cluster,
+		Host:      p.Host,
+		Registry:  c.Registry,
+		Parked:    c.Parked,
+		Readiness: c.Readiness,
+		Lifecycle: c.Lifecycle,
+		Peers:     c.Peers,
+		Catalogs:  c.Catalogs,
+		Preflight: s.Preflight,
+		ColdStart: cfg.Stored.ColdStart,
+		Log:       c.Log,
+	}
+	s.Guard = &preflight.AnswersGuard{
+		Release:   c.Name.Release,
+		Cluster:   c.Cluster,
+		Host:      p.Host,
+		Readiness: c.Readiness,
+		Lifecycle: c.Lifecycle,
+		Log:       c.Log,
+	}
+
+	switch {
+	case cfg.Policy != nil:
+		s.Rollouts = &autorollout.Driver{
+			Release:   c.Name.Release,
+			Policy:    *cfg.Policy,
+			Cluster:   c.Cluster,
+			Lifecycle: c.Lifecycle,
+			Readiness: c.Readiness,
+			Judgement: s.Gates.Judgement,
+			Stored:    cfg.Stored.ColdStart.Previous,
+			Log:       c.Log,
+		}
+		s.Compat.Review = s.Rollouts.Review
+
+		c.AddLoop(s.Rollouts.Run)
+	case cfg.ChecksAnswers:
+		s.Compat.Review = s.Guard.Review
+	}
+
+	preflight.OpWaiver.HandleFrom(c.Mux, s.Compat.ServeWaiver)
+	preflight.OpStranded.Handle(c.Mux, s.Compat.ServeStranded)
+
+	c.AddTask("compatibility", s.Compat.Task(cfg.Stored.Checkpointed))
+	c.AddLoop(s.Guard.Run)
+	c.AddLoop(s.Guard.RunCheck)
+}
+
+func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *preflight.Checker {
+	replays := replay.NewRunner(p.Host, c.Kinds, c.Images)
+	p.Host.Hooks.InReplay = replays.Intercept
+	p.Host.Observe(replays.Observer())
+
+	checker := preflight.NewChecker(preflight.Config{
+		Cluster:        c.Cluster,
+		Host:           p.Host,
+		Kinds:          c.Kinds.Kinds,
+		Names:          c.Kinds.Names,
+		Registry:       c.Registry,
+		Images:         c.Images,
+		Offers:         c.Offers,
+		Stats:          p.Stats,
+		Replays:        replays,
+		Memory:         c.Memory,
+		Lifecycle:      c.Lifecycle,
+		Peers:          c.Peers,
+		Consent:        c.Consent,
+		DrainTimeout:   c.DrainTimeout,
+		StoredVersions: stored.Versions,
+		DescribeStore:  stored.Describe,
+		StoreRefusal:   stored.Refusal,
+	})
+
+	preflight.OpCompare.Handle(c.Mux, checker.ServeCompare)
+	preflight.OpCount.Handle(c.Mux, checker.ServeCount)
+	preflight.OpRehearse.Handle(c.Mux, checker.ServeRehearse)
+	preflight.OpDryRun.HandleFrom(c.Mux, checker.ServeDryRun)
+	preflight.OpAnswers.Handle(c.Mux, checker.ServeAnswers)
+	preflight.OpReplay.HandleFrom(c.Mux, checker.ServeReplay)
+	preflight.OpMeasure.Handle(c.Mux, checker.ServeMeasure)
+	preflight.OpUnmeasured.Handle(c.Mux, checker.ServeUnmeasured)
+	preflight.OpStored.Handle(c.Mux, checker.ServeStored)
+	preflight.OpLoad.Handle(c.Mux, checker.ServeLoad)
+	preflight.OpHeadroom.Handle(c.Mux, checker.ServeHeadroom)
+	preflight.OpStore.Handle(c.Mux, checker.ServeStore)
+
+	return checker
+}
+
+func newGates(cfg *Config, routes *routestats.Stats, c *core.Subsystem, p *process.Subsystem) *gates.Evaluator {
+	meter := &resources.Meter{
+		Turns:       func() uint64 { return c.Metrics.Turns.Sum().Count() },
+		Requests:    routes.Requests,
+		Connections: func() int { return cfg.Connections() + routes.Open() },
+		Processes: func() (sum uint64) {
+			for _, count := range c.Lifecycle.Counts() {
+				sum += count
+			}
+
+			return sum
+		},
+	}
+
+	p.Host.Observe(host.Observer{Received: func(_ *host.Entry, _ *kind.Handler, timer string, _ *handoff.Body, _ any) {
+		if timer != "" {
+			meter.TimerFired()
+		}
+	}})
+
+	evaluator := &gates.Evaluator{
+		Cluster:         c.Cluster,
+		Peers:           c.Peers,
+		Log:             c.Log,
+		Runs:            p.Stats.Runs,
+		CredentialsFile: cfg.GateCredentialsFile,
+		Turns:           func() gate.Turns { return p.Stats.WithHangs(c.Metrics.Turns.Sum()) },
+		Counters:        p.Stats.ShardCounters,
+		Routes:          routes.Counters,
+		Meter:           meter,
+	}
+
+	gates.OpTurns.Handle(c.Mux, evaluator.ServeTurns)
+	gates.OpRuns.Handle(c.Mux, evaluator.ServeRuns)
+	gates.OpGates.Handle(c.Mux, evaluator.ServeVerdict)
+	c.AddTask("gates", evaluator.Run)
+
+	return evaluator
+}
+
+func newHooks(cfg *Config, c *core.Subsystem) *hooks.Service {
+	service := &hooks.Service{
+		Name:      c.Name,
+		Cluster:   c.Cluster,
+		Lifecycle: c.Lifecycle,
+		Peers:     c.Peers,
+		Log:       c.Log,
+		Actions:   cfg.Hooks,
+		Timeout:   cfg.HookTimeout,
+		TokenFile: cfg.HookTokenFile,
+	}
+	webhook := &hooks.Webhook{Cluster: c.Cluster, Lifecycle: c.Lifecycle, Log: c.Log, Endpoint: cfg.Webhook}
+
+	hooks.OpHooks.Handle(c.Mux, service.ServeOffer)
+	c.AddLoop(service.Run)
+	c.AddLoop(webhook.Run)
+
+	return service
+}

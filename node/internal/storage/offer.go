@@ -1,0 +1,49 @@
+package storage
+
+import (
+	"context"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+)
+
+// Offer returns an earlier incarnation of this node, and those of its shards that this node can resume from a
+// checkpoint or from its store. The leader accepts one incarnation at a time, so if the checkpoint and the store
+// are from different ones, Offer returns the older.
+func (s *Subsystem) Offer(ctx context.Context) (segue.Incarnation, []segue.ShardID) {
+	inc, shards := s.Restorer.Offer(ctx)
+	if s.Writer == nil {
+		return inc, shards
+	}
+
+	switch storedInc, stored := s.Writer.Offer(ctx); {
+	case storedInc == inc:
+		return inc, slices.Compact(slices.Sorted(slices.Values(slices.Concat(shards, stored))))
+	case storedInc != 0 && (inc == 0 || storedInc < inc):
+		return storedInc, stored
+	}
+
+	return inc, shards
+}
+
+// Standings describes the copies that this node can resume. A checkpoint leaves out passive processes, so beside an
+// embedded store it counts only for the shards that are complete there.
+func (s *Subsystem) Standings() map[segue.ShardID]coverage.Standing {
+	saved := s.Restorer.Standings()
+
+	w := s.Writer
+	if w == nil || w.Policy.Storage != ownership.StorageLocal {
+		return saved
+	}
+
+	stored := w.Standings()
+	for id := range stored {
+		if standing, checkpointed := saved[id]; checkpointed {
+			stored[id] = standing
+		}
+	}
+
+	return stored
+}
