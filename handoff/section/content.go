@@ -21,7 +21,7 @@ type tracker[K comparable] struct {
 }
 
 // container is the internal interface of a [Map], independent of its type parameters.
-type container interface { //nolint:interfacebloat // one interface must cover all that is needed of a Map
+type container interface {
 	wire.Content
 
 	// size returns the number of entries.
