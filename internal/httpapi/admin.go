@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/base/membudget"
 )
 
@@ -64,8 +63,8 @@ func Admin(b AdminBackend, o Options) *Guard {
 	}))
 }
 
-// get returns a handler that sends the result of read as JSON.
-func (a *adminHandler) get(read func(r *http.Request) (any, error)) http.HandlerFunc {
+// readHandler returns a handler that sends the result of read as JSON.
+func readHandler[Resp any](a *adminHandler, read func(r *http.Request) (Resp, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		a.position(w)
 
@@ -80,17 +79,17 @@ func (a *adminHandler) get(read func(r *http.Request) (any, error)) http.Handler
 	}
 }
 
-// post returns a handler that runs change with a timeout, and sends its result as JSON with the given status.
-func (a *adminHandler) post(status int, change func(ctx context.Context, in *inbox) (any, error)) http.HandlerFunc {
+// changeHandler returns a handler that runs change with a timeout, and sends its result as JSON with the given status.
+func changeHandler[Req, Resp any](a *adminHandler, status int, change changeFunc[Req, Resp]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(withProgress(r), a.o.Timeout)
 		defer cancel()
 
 		err := noQuery(r)
 
-		var v any
+		var v Resp
 		if err == nil {
-			v, err = change(ctx, &inbox{w: w, r: r})
+			v, err = change(ctx, &inbox[Req]{w: w, r: r})
 		}
 
 		a.position(w)
@@ -102,21 +101,22 @@ func (a *adminHandler) post(status int, change func(ctx context.Context, in *inb
 			return
 		}
 
-		if ro, ok := v.(admin.Rollout); ok && status == http.StatusCreated {
-			w.Header().Set("Location", "/v1/rollouts/"+strconv.FormatUint(uint64(ro.Revision), 10))
-		}
-
 		writeJSON(w, status, v)
 	}
 }
 
-// An inbox is a request whose body was not read yet.
-type inbox struct {
+// An inbox is a request whose body, a Req, has not been read yet. The handler decodes it, so that it can first set
+// defaults or check the path.
+type inbox[Req any] struct {
 	w http.ResponseWriter
 	r *http.Request
 }
 
-func (in *inbox) decode(v any) error { return decode(in.w, in.r, v) }
+func (in *inbox[Req]) decode(req *Req) error { return decode(in.w, in.r, req) }
+
+func (in *inbox[Req]) decodeUpTo(req *Req, limit int64) error {
+	return decodeUpTo(in.w, in.r, req, limit)
+}
 
 // position sets the headers that report the node's [Position].
 func (a *adminHandler) position(w http.ResponseWriter) {

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-func (a *adminHandler) status(r *http.Request) (any, error) {
+func (a *adminHandler) status(r *http.Request) (admin.Status, error) {
 	s := a.b.Status()
 	s.Reasons, s.Releases = list(s.Reasons), list(s.Releases)
 	s.Stale = s.Leader == ""
@@ -25,7 +25,7 @@ func (a *adminHandler) status(r *http.Request) (any, error) {
 	return s, noQuery(r)
 }
 
-func (a *adminHandler) members(r *http.Request) (any, error) {
+func (a *adminHandler) members(r *http.Request) ([]admin.Member, error) {
 	members := slices.Clone(a.b.Members(r.Context()))
 	for i := range members {
 		members[i] = normalizeMember(members[i])
@@ -34,13 +34,15 @@ func (a *adminHandler) members(r *http.Request) (any, error) {
 	return list(members), noQuery(r)
 }
 
-func (a *adminHandler) versions(r *http.Request) (any, error) {
+func (a *adminHandler) versions(r *http.Request) ([]admin.ReleaseVersions, error) {
 	return list(a.b.Versions(r.Context())), noQuery(r)
 }
 
-func (a *adminHandler) version(r *http.Request) (any, error) { return a.o.Version, noQuery(r) }
+func (a *adminHandler) version(r *http.Request) (admin.Version, error) {
+	return a.o.Version, noQuery(r)
+}
 
-func (a *adminHandler) losses(r *http.Request) (any, error) {
+func (a *adminHandler) losses(r *http.Request) ([]admin.Loss, error) {
 	losses := slices.Clone(a.b.Losses())
 	for i := range losses {
 		losses[i].Processes = list(losses[i].Processes)
@@ -49,7 +51,7 @@ func (a *adminHandler) losses(r *http.Request) (any, error) {
 	return list(losses), noQuery(r)
 }
 
-func (a *adminHandler) owners(r *http.Request) (any, error) {
+func (a *adminHandler) owners(r *http.Request) ([]admin.Owner, error) {
 	f, err := ownerFilter(r)
 	if err != nil {
 		return nil, err
@@ -106,7 +108,7 @@ func ownerFilter(r *http.Request) (admin.OwnerFilter, error) {
 	return f, nil
 }
 
-func (a *adminHandler) rollouts(r *http.Request) (any, error) {
+func (a *adminHandler) rollouts(r *http.Request) ([]admin.Rollout, error) {
 	ros := slices.Clone(a.b.Rollouts())
 	for i := range ros {
 		ros[i] = normalizeRollout(ros[i])
@@ -115,12 +117,12 @@ func (a *adminHandler) rollouts(r *http.Request) (any, error) {
 	return list(ros), noQuery(r)
 }
 
-func (a *adminHandler) rollout(r *http.Request) (any, error) {
+func (a *adminHandler) rollout(r *http.Request) (admin.Rollout, error) {
 	ros := a.b.Rollouts()
 
 	rev, err := revision(r.PathValue("revision"), ros)
 	if err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	for _, ro := range ros {
@@ -129,7 +131,7 @@ func (a *adminHandler) rollout(r *http.Request) (any, error) {
 		}
 	}
 
-	return nil, problem(segue.ErrNotFound.Code(), "rollout %d does not exist or is no longer in the history", rev)
+	return admin.Rollout{}, problem(segue.ErrNotFound.Code(), "rollout %d does not exist or is no longer in the history", rev)
 }
 
 // revision reads the revision in a path: a number, also with an r before it, or

@@ -11,10 +11,10 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-func (a *adminHandler) start(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) start(ctx context.Context, in *inbox[admin.StartRequest]) (admin.Rollout, error) {
 	req := admin.StartRequest{BakeMS: admin.DefaultBake.Milliseconds()}
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	fill(&req.Actor, &req.RequestID)
@@ -32,7 +32,7 @@ func (a *adminHandler) start(ctx context.Context, in *inbox) (any, error) {
 	}
 
 	if err := checkStart(req); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	req.To = a.release(ctx, req.To)
@@ -102,20 +102,20 @@ func checkAccepted(pauseMS int64, quarantined *int) error {
 	return nil
 }
 
-func (a *adminHandler) undo(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) undo(ctx context.Context, in *inbox[admin.UndoRequest]) (admin.Rollout, error) {
 	var req admin.UndoRequest
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	fill(&req.Actor, &req.RequestID)
 
 	if err := checkTexts(req.Actor, req.Reason); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	if err := checkRequestID(`"request_id"`, req.RequestID); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	ro, err := a.b.UndoRollout(ctx, req)
@@ -124,7 +124,7 @@ func (a *adminHandler) undo(ctx context.Context, in *inbox) (any, error) {
 }
 
 // named returns the revision in the path, and decodes the body into req.
-func (a *adminHandler) named(in *inbox, req any) (segue.Revision, error) {
+func named[Req any](a *adminHandler, in *inbox[Req], req *Req) (segue.Revision, error) {
 	rev, err := revision(in.r.PathValue("revision"), a.b.Rollouts())
 	if err != nil {
 		return 0, err
@@ -135,7 +135,7 @@ func (a *adminHandler) named(in *inbox, req any) (segue.Revision, error) {
 
 // abort rolls a rollout back. An undo, which is a rollout that reverses an earlier one, must be named by number
 // instead of "current". Otherwise an operator who means to stop a bad release could cancel its undo by mistake.
-func (a *adminHandler) abort(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) abort(ctx context.Context, in *inbox[admin.AbortRequest]) (admin.Rollout, error) {
 	return a.stop(ctx, in, func(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error) {
 		for _, ro := range a.b.Rollouts() {
 			goesOn := !ro.Phase.Ended() && ro.Phase != admin.Aborting && ro.Phase != admin.RollingBack
@@ -150,25 +150,26 @@ func (a *adminHandler) abort(ctx context.Context, in *inbox) (any, error) {
 	})
 }
 
-func (a *adminHandler) pause(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) pause(ctx context.Context, in *inbox[admin.PauseRequest]) (admin.Rollout, error) {
 	return a.stop(ctx, in, a.b.PauseRollout)
 }
 
 // stop pauses or aborts the rollout in the path by calling change.
 func (a *adminHandler) stop(
-	ctx context.Context, in *inbox, change func(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error),
-) (any, error) {
+	ctx context.Context, in *inbox[admin.AbortRequest],
+	change func(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error),
+) (admin.Rollout, error) {
 	var req admin.AbortRequest
 
-	rev, err := a.named(in, &req)
+	rev, err := named(a, in, &req)
 	if err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	fill(&req.Actor, new(string))
 
 	if err := checkTexts(req.Actor, req.Reason); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	ro, err := change(ctx, rev, req)
@@ -176,10 +177,10 @@ func (a *adminHandler) stop(
 	return normalizeRollout(ro), err
 }
 
-func (a *adminHandler) finalize(ctx context.Context, in *inbox) (any, error) {
-	rev, err := a.named(in, &struct{}{})
+func (a *adminHandler) finalize(ctx context.Context, in *inbox[none]) (admin.Rollout, error) {
+	rev, err := named(a, in, &none{})
 	if err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	ro, err := a.b.FinalizeRollout(ctx, rev)
@@ -187,22 +188,22 @@ func (a *adminHandler) finalize(ctx context.Context, in *inbox) (any, error) {
 	return normalizeRollout(ro), err
 }
 
-func (a *adminHandler) resume(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) resume(ctx context.Context, in *inbox[admin.ResumeRequest]) (admin.Rollout, error) {
 	var req admin.ResumeRequest
 
-	rev, err := a.named(in, &req)
+	rev, err := named(a, in, &req)
 	if err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	fill(&req.Actor, &req.RequestID)
 
 	if err := checkTexts(req.Actor, req.Reason); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	if err := checkRequestID(`"request_id"`, req.RequestID); err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	ro, err := a.b.ResumeRollout(ctx, rev, req)
@@ -229,33 +230,33 @@ func checkTexts(actor, reason string) error {
 	return checkText(`"reason"`, reason)
 }
 
-func (a *adminHandler) drain(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) drain(ctx context.Context, in *inbox[none]) (admin.Member, error) {
 	return a.member(ctx, in, a.b.Drain)
 }
 
-func (a *adminHandler) undrain(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) undrain(ctx context.Context, in *inbox[none]) (admin.Member, error) {
 	return a.member(ctx, in, a.b.Undrain)
 }
 
-func (a *adminHandler) leave(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) leave(ctx context.Context, in *inbox[none]) (admin.Member, error) {
 	return a.member(ctx, in, a.b.Leave)
 }
 
-func (a *adminHandler) forceLeave(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) forceLeave(ctx context.Context, in *inbox[none]) (admin.Member, error) {
 	return a.member(ctx, in, a.b.ForceLeave)
 }
 
 // member changes the member that the path names.
 func (a *adminHandler) member(
-	ctx context.Context, in *inbox, change func(ctx context.Context, node segue.NodeID) (admin.Member, error),
-) (any, error) {
-	if err := in.decode(&struct{}{}); err != nil {
-		return nil, err
+	ctx context.Context, in *inbox[none], change func(ctx context.Context, node segue.NodeID) (admin.Member, error),
+) (admin.Member, error) {
+	if err := in.decode(&none{}); err != nil {
+		return admin.Member{}, err
 	}
 
 	id, err := findMember(a.b.Members(ctx), in.r.PathValue("node"))
 	if err != nil {
-		return nil, err
+		return admin.Member{}, err
 	}
 
 	m, err := change(ctx, id)

@@ -19,14 +19,14 @@ type Capturer interface {
 	Capture(ctx context.Context, process segue.Address) (admin.Capture, error)
 }
 
-func (a *adminHandler) capture(r *http.Request) (any, error) {
+func (a *adminHandler) capture(r *http.Request) (admin.Capture, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.Capture{}, err
 	}
 
 	addr, _, err := parseProcessPath(r.URL.EscapedPath(), apiwire.CapturePrefix, "kind", "key")
 	if err != nil {
-		return nil, err
+		return admin.Capture{}, err
 	}
 
 	ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)

@@ -18,14 +18,14 @@ func normalizeCookies(c admin.Cookies) admin.Cookies {
 	return c
 }
 
-func (a *adminHandler) cookies(r *http.Request) (any, error) {
+func (a *adminHandler) cookies(r *http.Request) (admin.Cookies, error) {
 	return normalizeCookies(a.b.Cookies(r.Context())), noQuery(r)
 }
 
-func (a *adminHandler) rotateCookie(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) rotateCookie(ctx context.Context, in *inbox[admin.RotateRequest]) (admin.Cookies, error) {
 	var req admin.RotateRequest
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Cookies{}, err
 	}
 
 	var without []segue.NodeID
@@ -36,7 +36,7 @@ func (a *adminHandler) rotateCookie(ctx context.Context, in *inbox) (any, error)
 		for _, ref := range req.Without {
 			id, err := findMember(members, ref)
 			if err != nil {
-				return nil, err
+				return admin.Cookies{}, err
 			}
 
 			without = append(without, id)

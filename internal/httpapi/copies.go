@@ -26,9 +26,9 @@ func (a *adminHandler) ifCopies(r route) route {
 	return r
 }
 
-func (a *adminHandler) copies(r *http.Request) (any, error) {
+func (a *adminHandler) copies(r *http.Request) (admin.Copies, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.Copies{}, err
 	}
 
 	all := a.o.Copies.Copies(r.Context())
@@ -45,10 +45,10 @@ func (a *adminHandler) fetchCopy(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func (a *adminHandler) discardCopy(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) discardCopy(ctx context.Context, in *inbox[admin.CopyRequest]) (admin.Copy, error) {
 	var req admin.CopyRequest
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Copy{}, err
 	}
 
 	return a.o.Copies.DiscardCopy(ctx, req.ID)

@@ -28,7 +28,7 @@ type DeadLetterQueue interface {
 	) (admin.BulkDeadLetterResult, error)
 }
 
-func (a *adminHandler) deadLetters(r *http.Request) (any, error) {
+func (a *adminHandler) deadLetters(r *http.Request) (admin.DeadLetters, error) {
 	var (
 		f      admin.DeadLetterFilter
 		cursor string
@@ -45,14 +45,15 @@ func (a *adminHandler) deadLetters(r *http.Request) (any, error) {
 
 	for name, values := range r.URL.Query() {
 		if fields[name] == nil || len(values) > 1 {
-			return nil, badRequest("unknown query parameter %q (known: process, kind, prefix, handler, error, cursor, each once)", name)
+			return admin.DeadLetters{}, badRequest(
+				"unknown query parameter %q (known: process, kind, prefix, handler, error, cursor, each once)", name)
 		}
 
 		*fields[name] = values[0]
 	}
 
 	if err := checkDeadLetterFilter(f); err != nil {
-		return nil, err
+		return admin.DeadLetters{}, err
 	}
 
 	ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)
@@ -64,19 +65,19 @@ func (a *adminHandler) deadLetters(r *http.Request) (any, error) {
 	return d, err
 }
 
-func (a *adminHandler) resolveDeadLetters(action admin.DeadLetterAction) func(context.Context, *inbox) (any, error) {
-	return func(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) resolveDeadLetters(action admin.DeadLetterAction) changeFunc[admin.DeadLetterRequest, admin.DeadLetterResult] {
+	return func(ctx context.Context, in *inbox[admin.DeadLetterRequest]) (admin.DeadLetterResult, error) {
 		var req admin.DeadLetterRequest
 		if err := in.decode(&req); err != nil {
-			return nil, err
+			return admin.DeadLetterResult{}, err
 		}
 
 		if _, err := segue.ParseAddress(req.Process); err != nil {
-			return nil, badRequest(`"process": %v`, err)
+			return admin.DeadLetterResult{}, badRequest(`"process": %v`, err)
 		}
 
 		if req.All == (len(req.IDs) > 0) {
-			return nil, badRequest(`give either "ids" or "all"`)
+			return admin.DeadLetterResult{}, badRequest(`give either "ids" or "all"`)
 		}
 
 		return a.b.ResolveDeadLetters(ctx, action, req)

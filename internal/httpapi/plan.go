@@ -6,18 +6,18 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-func (a *adminHandler) plan(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) plan(ctx context.Context, in *inbox[admin.PlanRequest]) (admin.Plan, error) {
 	var req admin.PlanRequest
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Plan{}, err
 	}
 
 	if err := checkRelease(req.To, req.Stages); err != nil {
-		return nil, err
+		return admin.Plan{}, err
 	}
 
 	if err := checkAccepted(req.AcceptPauseMS, req.MaxQuarantined); err != nil {
-		return nil, err
+		return admin.Plan{}, err
 	}
 
 	req.To = a.release(ctx, req.To)

@@ -24,9 +24,9 @@ type Voting interface {
 	Recover(ctx context.Context, r admin.RecoverRequest) (admin.Recovery, error)
 }
 
-func (a *adminHandler) raft(r *http.Request) (any, error) {
+func (a *adminHandler) raft(r *http.Request) (admin.Raft, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.Raft{}, err
 	}
 
 	v, err := a.b.Raft(r.Context())
@@ -34,10 +34,10 @@ func (a *adminHandler) raft(r *http.Request) (any, error) {
 	return normalizeRaft(v), err
 }
 
-func (a *adminHandler) transferLeader(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) transferLeader(ctx context.Context, in *inbox[admin.TransferRequest]) (admin.Raft, error) {
 	var req admin.TransferRequest
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Raft{}, err
 	}
 
 	if req.To == "" {
@@ -49,18 +49,18 @@ func (a *adminHandler) transferLeader(ctx context.Context, in *inbox) (any, erro
 	return a.server(ctx, req.To, a.b.TransferLeader)
 }
 
-func (a *adminHandler) removeServer(ctx context.Context, in *inbox) (any, error) {
-	if err := in.decode(&struct{}{}); err != nil {
-		return nil, err
+func (a *adminHandler) removeServer(ctx context.Context, in *inbox[none]) (admin.Raft, error) {
+	if err := in.decode(&none{}); err != nil {
+		return admin.Raft{}, err
 	}
 
 	return a.server(ctx, in.r.PathValue("node"), a.b.RemoveServer)
 }
 
-func (a *adminHandler) recoverQuorum(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) recoverQuorum(ctx context.Context, in *inbox[admin.RecoverRequest]) (admin.Recovery, error) {
 	var req admin.RecoverRequest
 	if err := in.decode(&req); err != nil {
-		return nil, err
+		return admin.Recovery{}, err
 	}
 
 	v, err := a.b.Recover(ctx, req)
@@ -72,10 +72,10 @@ func (a *adminHandler) recoverQuorum(ctx context.Context, in *inbox) (any, error
 // server applies change to the Raft server with the given name or ID.
 func (a *adminHandler) server(
 	ctx context.Context, ref string, change func(ctx context.Context, node segue.NodeID) (admin.Raft, error),
-) (any, error) {
+) (admin.Raft, error) {
 	before, err := a.b.Raft(ctx)
 	if err != nil {
-		return nil, err
+		return admin.Raft{}, err
 	}
 
 	for _, s := range before.Servers {
@@ -86,7 +86,7 @@ func (a *adminHandler) server(
 		}
 	}
 
-	return nil, problem(segue.ErrNotFound.Code(), "no Raft node has the name or ID %q", ref)
+	return admin.Raft{}, problem(segue.ErrNotFound.Code(), "no Raft node has the name or ID %q", ref)
 }
 
 // normalizeRaft returns r without null lists.

@@ -89,12 +89,12 @@ func checkMessages(list []admin.SampleMessage) error {
 	return nil
 }
 
-func (a *adminHandler) acceptAnswers(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) acceptAnswers(ctx context.Context, in *inbox[admin.AcceptAnswersRequest]) (admin.Rollout, error) {
 	var req admin.AcceptAnswersRequest
 
-	rev, err := a.named(in, &req)
+	rev, err := named(a, in, &req)
 	if err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	ro, err := a.b.AcceptAnswers(ctx, rev, req)

@@ -23,14 +23,14 @@ type Repairer interface {
 	DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error]
 }
 
-func (a *adminHandler) getProcess(r *http.Request) (any, error) {
+func (a *adminHandler) getProcess(r *http.Request) (admin.ProcessDetail, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.ProcessDetail{}, err
 	}
 
 	addr, _, err := parseProcessPath(r.URL.EscapedPath(), apiwire.StatePrefix, "kind", "key")
 	if err != nil {
-		return nil, err
+		return admin.ProcessDetail{}, err
 	}
 
 	ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)
@@ -42,23 +42,23 @@ func (a *adminHandler) getProcess(r *http.Request) (any, error) {
 	return d, err
 }
 
-func (a *adminHandler) putProcess(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) putProcess(ctx context.Context, in *inbox[admin.PutRequest]) (admin.PutResult, error) {
 	var req admin.PutRequest
-	if err := decodeUpTo(in.w, in.r, &req, apiwire.MaxPutBody); err != nil {
-		return nil, err
+	if err := in.decodeUpTo(&req, apiwire.MaxPutBody); err != nil {
+		return admin.PutResult{}, err
 	}
 
 	addr, err := parseProcess(req.Process)
 	if err != nil {
-		return nil, err
+		return admin.PutResult{}, err
 	}
 
 	if len(req.State) == 0 || string(req.State) == "null" {
-		return nil, badRequest(`"state" is required`)
+		return admin.PutResult{}, badRequest(`"state" is required`)
 	}
 
 	if err := checkText(`"etag"`, req.ETag); err != nil {
-		return nil, err
+		return admin.PutResult{}, err
 	}
 
 	res, err := a.b.PutProcess(ctx, addr, req)
@@ -67,23 +67,23 @@ func (a *adminHandler) putProcess(ctx context.Context, in *inbox) (any, error) {
 	return res, err
 }
 
-func (a *adminHandler) patchProcess(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) patchProcess(ctx context.Context, in *inbox[admin.PatchRequest]) (admin.PutResult, error) {
 	var req admin.PatchRequest
-	if err := decodeUpTo(in.w, in.r, &req, DefaultMaxBody); err != nil {
-		return nil, err
+	if err := in.decodeUpTo(&req, DefaultMaxBody); err != nil {
+		return admin.PutResult{}, err
 	}
 
 	addr, err := parseProcess(req.Process)
 	if err != nil {
-		return nil, err
+		return admin.PutResult{}, err
 	}
 
 	if len(req.Patch) == 0 || req.Patch[0] != '{' {
-		return nil, badRequest(`"patch" must be a JSON object with the fields to change`)
+		return admin.PutResult{}, badRequest(`"patch" must be a JSON object with the fields to change`)
 	}
 
 	if err := checkText(`"etag"`, req.ETag); err != nil {
-		return nil, err
+		return admin.PutResult{}, err
 	}
 
 	res, err := a.b.PatchProcess(ctx, addr, req)
@@ -92,10 +92,10 @@ func (a *adminHandler) patchProcess(ctx context.Context, in *inbox) (any, error)
 	return res, err
 }
 
-func (a *adminHandler) callProcess(ctx context.Context, in *inbox) (any, error) {
+func (a *adminHandler) callProcess(ctx context.Context, in *inbox[admin.CallRequest]) (admin.CallResult, error) {
 	var req admin.CallRequest
-	if err := decodeUpTo(in.w, in.r, &req, DefaultMaxBody); err != nil {
-		return nil, err
+	if err := in.decodeUpTo(&req, DefaultMaxBody); err != nil {
+		return admin.CallResult{}, err
 	}
 
 	addr, err := parseProcess(req.Process)
@@ -109,7 +109,7 @@ func (a *adminHandler) callProcess(ctx context.Context, in *inbox) (any, error) 
 	}
 
 	if err != nil {
-		return nil, err
+		return admin.CallResult{}, err
 	}
 
 	return a.b.CallProcess(ctx, addr, req)

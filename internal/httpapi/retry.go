@@ -1,11 +1,15 @@
 package httpapi
 
-import "context"
+import (
+	"context"
 
-func (a *adminHandler) retryRollout(ctx context.Context, in *inbox) (any, error) {
-	rev, err := a.named(in, &struct{}{})
+	"github.com/segue-cluster/segue/admin"
+)
+
+func (a *adminHandler) retryRollout(ctx context.Context, in *inbox[none]) (admin.Rollout, error) {
+	rev, err := named(a, in, &none{})
 	if err != nil {
-		return nil, err
+		return admin.Rollout{}, err
 	}
 
 	ro, err := a.b.RetryRollout(ctx, rev)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"strconv"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
@@ -24,25 +26,38 @@ type route struct {
 }
 
 // none is the request type of an operation without a body.
-type none struct{}
+type none = struct{}
 
-// readRoute is a GET operation that returns a T.
-func readRoute[T any](a *adminHandler, path, id, summary string, read func(*http.Request) (any, error), query ...parameter) route {
-	r := streamRoute[none, T](http.MethodGet, path, id, summary, a.get(read), query...)
+// A changeFunc handles a POST operation that takes a Req and returns a Resp.
+type changeFunc[Req, Resp any] func(ctx context.Context, in *inbox[Req]) (Resp, error)
 
-	return r.serving(typeJSON)
-}
-
-// changeRoute is a POST operation that takes a Req and returns a Resp.
-func changeRoute[Req, Resp any](a *adminHandler, path, id, summary string, change func(context.Context, *inbox) (any, error)) route {
-	r := streamRoute[Req, Resp](http.MethodPost, path, id, summary, a.post(http.StatusOK, change))
+// readRoute is a GET operation. The result type of read is also the one in the OpenAPI description.
+func readRoute[Resp any](a *adminHandler, path, id, summary string, read func(*http.Request) (Resp, error), query ...parameter) route {
+	r := streamRoute[none, Resp](http.MethodGet, path, id, summary, readHandler(a, read), query...)
 
 	return r.serving(typeJSON)
 }
 
-// createRoute is like changeRoute, with status 201.
-func createRoute[Req, Resp any](a *adminHandler, path, id, summary string, change func(context.Context, *inbox) (any, error)) route {
-	r := streamRoute[Req, Resp](http.MethodPost, path, id, summary, a.post(http.StatusCreated, change))
+// changeRoute is a POST operation. The request and response types of change are also those in the OpenAPI description.
+func changeRoute[Req, Resp any](a *adminHandler, path, id, summary string, change changeFunc[Req, Resp]) route {
+	r := streamRoute[Req, Resp](http.MethodPost, path, id, summary, changeHandler(a, http.StatusOK, change))
+
+	return r.serving(typeJSON)
+}
+
+// createRoute is like changeRoute for an operation that starts a rollout. It responds with status 201 and the
+// rollout's location.
+func createRoute[Req any](a *adminHandler, path, id, summary string, start changeFunc[Req, admin.Rollout]) route {
+	create := func(ctx context.Context, in *inbox[Req]) (admin.Rollout, error) {
+		ro, err := start(ctx, in)
+		if err == nil {
+			in.w.Header().Set("Location", "/v1/rollouts/"+strconv.FormatUint(uint64(ro.Revision), 10))
+		}
+
+		return ro, err
+	}
+
+	r := streamRoute[Req, admin.Rollout](http.MethodPost, path, id, summary, changeHandler(a, http.StatusCreated, create))
 	r.status = http.StatusCreated
 
 	return r.serving(typeJSON)

@@ -19,9 +19,9 @@ type Rewriter interface {
 	Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (admin.Rewrite, error)
 }
 
-func (a *adminHandler) storedVersions(r *http.Request) (any, error) {
+func (a *adminHandler) storedVersions(r *http.Request) (admin.StoredVersions, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.StoredVersions{}, err
 	}
 
 	s, err := a.b.StoredVersions(r.Context())

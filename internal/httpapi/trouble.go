@@ -26,9 +26,9 @@ type Monitor interface {
 	Forecast(ctx context.Context) admin.LossForecast
 }
 
-func (a *adminHandler) forecast(r *http.Request) (any, error) {
+func (a *adminHandler) forecast(r *http.Request) (admin.LossForecast, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.LossForecast{}, err
 	}
 
 	f := a.b.Forecast(r.Context())
@@ -37,9 +37,9 @@ func (a *adminHandler) forecast(r *http.Request) (any, error) {
 	return f, nil
 }
 
-func (a *adminHandler) trouble(r *http.Request) (any, error) {
+func (a *adminHandler) trouble(r *http.Request) (admin.Trouble, error) {
 	if err := noQuery(r); err != nil {
-		return nil, err
+		return admin.Trouble{}, err
 	}
 
 	t := VisibleTrouble(r.Context(), a.b.Trouble(r.Context()))
@@ -62,7 +62,7 @@ func VisibleTrouble(ctx context.Context, t admin.Trouble) admin.Trouble {
 	return t
 }
 
-func (a *adminHandler) top(r *http.Request) (any, error) {
+func (a *adminHandler) top(r *http.Request) (admin.Top, error) {
 	params := map[string]*struct{ value, most int64 }{
 		"window_ms": {admin.DefaultTopWindow.Milliseconds(), admin.MaxTopWindow.Milliseconds()},
 		"limit":     {admin.DefaultTopLimit, admin.MaxTopLimit},
@@ -71,12 +71,12 @@ func (a *adminHandler) top(r *http.Request) (any, error) {
 	for name, values := range r.URL.Query() {
 		p := params[name]
 		if p == nil || len(values) > 1 {
-			return nil, badRequest("unknown query parameter %q (known: window_ms and limit, each once)", name)
+			return admin.Top{}, badRequest("unknown query parameter %q (known: window_ms and limit, each once)", name)
 		}
 
 		n, err := strconv.ParseInt(values[0], 10, 64)
 		if err != nil || n < 1 || n > p.most {
-			return nil, badRequest("%q is %q, want a number from 1 to %d", name, values[0], p.most)
+			return admin.Top{}, badRequest("%q is %q, want a number from 1 to %d", name, values[0], p.most)
 		}
 
 		p.value = n
