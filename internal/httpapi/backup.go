@@ -18,7 +18,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// Backups saves and restores all processes. Its errors match those of package segue, as described at [Operator].
+// Backups saves and restores all processes. Its errors match those of package segue, as described at [AdminBackend].
 type Backups interface {
 	// Backup calls open at most once, and closes the writer only if the backup is complete.
 	Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) error

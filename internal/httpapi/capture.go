@@ -4,20 +4,9 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
-
-// A Capturer accesses process state and captures it for test fixtures.
-type Capturer interface {
-	Repairer
-	Rewriter
-
-	// Capture returns the redacted state of a process on any node. Its errors match those of package segue, as
-	// described at [Operator].
-	Capture(ctx context.Context, process segue.Address) (admin.Capture, error)
-}
 
 func (a *adminHandler) capture(r *http.Request) (admin.Capture, error) {
 	if err := noQuery(r); err != nil {

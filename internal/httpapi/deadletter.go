@@ -12,22 +12,6 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// A DeadLetterQueue manages undeliverable messages. Its errors match those of package segue, as described at
-// [Operator].
-type DeadLetterQueue interface {
-	// DeadLetters lists one page.
-	DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cursor string) (admin.DeadLetters, error)
-
-	// ResolveDeadLetters discards dead letters, or requeues as many as fit the sender's
-	// outbox. If an ID is unknown it changes nothing.
-	ResolveDeadLetters(ctx context.Context, action admin.DeadLetterAction, r admin.DeadLetterRequest) (admin.DeadLetterResult, error)
-
-	// ResolveDeadLettersInBulk reports its progress from the calling goroutine. The context has no deadline.
-	ResolveDeadLettersInBulk(
-		ctx context.Context, action admin.DeadLetterAction, r admin.BulkDeadLetterRequest, progress func(admin.BulkDeadLetterResult),
-	) (admin.BulkDeadLetterResult, error)
-}
-
 func (a *adminHandler) deadLetters(r *http.Request) (admin.DeadLetters, error) {
 	var (
 		f      admin.DeadLetterFilter

@@ -8,22 +8,6 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// A Voting backend inspects and changes the Raft configuration.
-type Voting interface {
-	// Raft asks all nodes for their log positions, for at most a second. It works without a leader.
-	Raft(ctx context.Context) (admin.Raft, error)
-
-	// TransferLeader makes a voter the leader, any other than the present one if
-	// node is zero.
-	TransferLeader(ctx context.Context, node segue.NodeID) (admin.Raft, error)
-
-	// RemoveServer removes a fenced voter from the Raft configuration.
-	RemoveServer(ctx context.Context, node segue.NodeID) (admin.Raft, error)
-
-	// Recover restores a leader after the permanent loss of a quorum.
-	Recover(ctx context.Context, r admin.RecoverRequest) (admin.Recovery, error)
-}
-
 func (a *adminHandler) raft(r *http.Request) (admin.Raft, error) {
 	if err := noQuery(r); err != nil {
 		return admin.Raft{}, err

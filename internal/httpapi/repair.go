@@ -2,26 +2,12 @@ package httpapi
 
 import (
 	"context"
-	"iter"
 	"net/http"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
-
-// A Repairer reads and changes the state of processes on any node. The HTTP handlers have already validated the
-// syntax of its requests. Its errors match those of package segue, as described at [Operator].
-type Repairer interface {
-	GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error)
-	PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error)
-	PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error)
-	CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error)
-
-	// DeleteProcesses yields the addresses of the deleted processes. Nothing follows an error.
-	// The context has no deadline.
-	DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error]
-}
 
 func (a *adminHandler) getProcess(r *http.Request) (admin.ProcessDetail, error) {
 	if err := noQuery(r); err != nil {

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"iter"
 	"net/http"
 	"slices"
 	"strconv"
@@ -10,21 +9,6 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 )
-
-// A Monitor asks all nodes about their processes. It works without a leader, and lists the nodes
-// that do not answer.
-type Monitor interface {
-	// Keys yields the keys of all processes of a kind that begin with a prefix. Nothing
-	// follows an error.
-	Keys(ctx context.Context, kind, prefix string) iter.Seq2[string, error]
-	// Trouble lists the processes with faults, such as poisoned ones. It returns within a few seconds.
-	Trouble(ctx context.Context) admin.Trouble
-	// Top ranks the busiest, slowest and largest processes. It observes them for the duration window, and returns
-	// at most a few seconds later.
-	Top(ctx context.Context, window time.Duration, limit int) admin.Top
-	// Forecast predicts the losses of each kind in a failure. It returns within a few seconds.
-	Forecast(ctx context.Context) admin.LossForecast
-}
 
 func (a *adminHandler) forecast(r *http.Request) (admin.LossForecast, error) {
 	if err := noQuery(r); err != nil {

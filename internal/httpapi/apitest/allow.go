@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// AllowRelease implements [httpapi.Drainer].
+// AllowRelease implements [httpapi.AdminBackend].
 func (b *Backend) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Capture implements [httpapi.Capturer]. The only kind is campaign, whose state has just a currency. The keys
+// Capture implements [httpapi.AdminBackend]. The only kind is campaign, whose state has just a currency. The keys
 // "poisoned" and "none" yield errors.
 func (b *Backend) Capture(ctx context.Context, process segue.Address) (admin.Capture, error) {
 	b.mu.Lock()

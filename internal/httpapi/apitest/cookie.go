@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Cookies implements [httpapi.Surveyor].
+// Cookies implements [httpapi.AdminBackend].
 func (b *Backend) Cookies(context.Context) admin.Cookies {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -15,7 +15,7 @@ func (b *Backend) Cookies(context.Context) admin.Cookies {
 	return b.c.Cookies
 }
 
-// RotateCookie implements [httpapi.Surveyor]. It only applies the next edit queued with [Backend.Play], by which a
+// RotateCookie implements [httpapi.AdminBackend]. It only applies the next edit queued with [Backend.Play], by which a
 // test supplies the result.
 func (b *Backend) RotateCookie(ctx context.Context, without []segue.NodeID) (admin.Cookies, error) {
 	b.mu.Lock()

@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// DeadLetters implements [httpapi.DeadLetterQueue].
+// DeadLetters implements [httpapi.AdminBackend].
 func (b *Backend) DeadLetters(_ context.Context, f admin.DeadLetterFilter, _ string) (admin.DeadLetters, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -20,7 +20,7 @@ func (b *Backend) DeadLetters(_ context.Context, f admin.DeadLetterFilter, _ str
 	}, nil
 }
 
-// ResolveDeadLetters implements [httpapi.DeadLetterQueue]. Every retry succeeds.
+// ResolveDeadLetters implements [httpapi.AdminBackend]. Every retry succeeds.
 func (b *Backend) ResolveDeadLetters(
 	_ context.Context, _ admin.DeadLetterAction, r admin.DeadLetterRequest,
 ) (done admin.DeadLetterResult, _ error) {
@@ -41,7 +41,7 @@ func (b *Backend) ResolveDeadLetters(
 	return done, nil
 }
 
-// ResolveDeadLettersInBulk implements [httpapi.DeadLetterQueue]. It only records the request.
+// ResolveDeadLettersInBulk implements [httpapi.AdminBackend]. It only records the request.
 func (b *Backend) ResolveDeadLettersInBulk(
 	_ context.Context, action admin.DeadLetterAction, r admin.BulkDeadLetterRequest, _ func(admin.BulkDeadLetterResult),
 ) (admin.BulkDeadLetterResult, error) {

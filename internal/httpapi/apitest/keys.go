@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Keys implements [httpapi.Surveyor].
+// Keys implements [httpapi.AdminBackend].
 func (b *Backend) Keys(_ context.Context, kind, prefix string) iter.Seq2[string, error] {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Leave implements [httpapi.Operator].
+// Leave implements [httpapi.AdminBackend].
 func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	return b.member(ctx, "leave", node, func(m *admin.Member) {
 		m.Draining = true
@@ -18,7 +18,7 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 	})
 }
 
-// ForceLeave implements [httpapi.Operator].
+// ForceLeave implements [httpapi.AdminBackend].
 func (b *Backend) ForceLeave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	return b.member(ctx, "force-leave", node, func(m *admin.Member) { m.Status, m.State = admin.StatusFenced, "given_up" })
 }
@@ -44,7 +44,7 @@ func (b *Backend) member(
 	return admin.Member{}, fmt.Errorf("no member %s: %w", node, segue.ErrNotFound)
 }
 
-// Members implements [httpapi.Surveyor].
+// Members implements [httpapi.AdminBackend].
 func (b *Backend) Members(context.Context) []admin.Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,12 +54,12 @@ func (b *Backend) Members(context.Context) []admin.Member {
 	return slices.Clone(b.c.Members)
 }
 
-// Drain implements [httpapi.Operator].
+// Drain implements [httpapi.AdminBackend].
 func (b *Backend) Drain(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	return b.member(ctx, "drain", node, func(m *admin.Member) { m.Draining = true })
 }
 
-// Undrain implements [httpapi.Operator].
+// Undrain implements [httpapi.AdminBackend].
 func (b *Backend) Undrain(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	return b.member(ctx, "undrain", node, func(m *admin.Member) { m.Draining = false })
 }

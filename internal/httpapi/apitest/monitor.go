@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Trouble implements [httpapi.Monitor].
+// Trouble implements [httpapi.AdminBackend].
 func (b *Backend) Trouble(context.Context) admin.Trouble {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -15,7 +15,7 @@ func (b *Backend) Trouble(context.Context) admin.Trouble {
 	return b.c.Trouble
 }
 
-// Forecast implements [httpapi.Monitor]. Its answer is the same for every cluster.
+// Forecast implements [httpapi.AdminBackend]. Its answer is the same for every cluster.
 func (*Backend) Forecast(context.Context) admin.LossForecast {
 	return admin.LossForecast{Predictions: []admin.Prediction{
 		{Kind: "campaign", Scenario: admin.NodeCrash, Loses: admin.LosesNothing},
@@ -23,7 +23,7 @@ func (*Backend) Forecast(context.Context) admin.LossForecast {
 	}}
 }
 
-// Top implements [httpapi.Monitor]. It returns at once.
+// Top implements [httpapi.AdminBackend]. It returns at once.
 func (b *Backend) Top(_ context.Context, window time.Duration, limit int) admin.Top {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,7 +17,7 @@ func (b *Backend) Losses() []admin.Loss {
 	return slices.Clone(b.c.Losses)
 }
 
-// Quarantined implements [httpapi.Quarantine].
+// Quarantined implements [httpapi.AdminBackend].
 func (b *Backend) Quarantined() []admin.Process {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -25,7 +25,7 @@ func (b *Backend) Quarantined() []admin.Process {
 	return slices.Clone(b.c.Quarantined)
 }
 
-// Place implements [httpapi.Quarantine].
+// Place implements [httpapi.AdminBackend].
 func (b *Backend) Place(addr segue.Address) (admin.Place, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -46,7 +46,7 @@ func (b *Backend) Place(addr segue.Address) (admin.Place, bool) {
 	return p, true
 }
 
-// RetryProcess implements [httpapi.Quarantine].
+// RetryProcess implements [httpapi.AdminBackend].
 func (b *Backend) RetryProcess(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -66,7 +66,7 @@ func (b *Backend) RetryProcess(ctx context.Context, addr segue.Address) (admin.P
 	return admin.Process{}, fmt.Errorf("%s is not quarantined: %w", addr, segue.ErrNotFound)
 }
 
-// AcceptLosses implements [httpapi.Quarantine].
+// AcceptLosses implements [httpapi.AdminBackend].
 func (b *Backend) AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admin.Accepted, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -87,7 +87,7 @@ func (b *Backend) AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admi
 	return done, nil
 }
 
-// ResetProcess implements [httpapi.Quarantine].
+// ResetProcess implements [httpapi.AdminBackend].
 func (b *Backend) ResetProcess(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Raft implements [httpapi.Voting]. Only live members report a log position.
+// Raft implements [httpapi.AdminBackend]. Only live members report a log position.
 func (b *Backend) Raft(context.Context) (admin.Raft, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -44,7 +44,7 @@ func (b *Backend) raft() admin.Raft {
 	return r
 }
 
-// TransferLeader implements [httpapi.Voting].
+// TransferLeader implements [httpapi.AdminBackend].
 func (b *Backend) TransferLeader(ctx context.Context, node segue.NodeID) (admin.Raft, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -77,7 +77,7 @@ func (b *Backend) TransferLeader(ctx context.Context, node segue.NodeID) (admin.
 	return b.raft(), nil
 }
 
-// RemoveServer implements [httpapi.Voting].
+// RemoveServer implements [httpapi.AdminBackend].
 func (b *Backend) RemoveServer(ctx context.Context, node segue.NodeID) (admin.Raft, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,7 +99,7 @@ func (b *Backend) RemoveServer(ctx context.Context, node segue.NodeID) (admin.Ra
 	return b.raft(), nil
 }
 
-// Recover implements [httpapi.Voting]: the first voter that is alive becomes the leader.
+// Recover implements [httpapi.AdminBackend]: the first voter that is alive becomes the leader.
 func (b *Backend) Recover(ctx context.Context, req admin.RecoverRequest) (admin.Recovery, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -81,7 +81,7 @@ func examplePlan(sample admin.Rehearsal) admin.Plan {
 	}
 }
 
-// Plan implements [httpapi.Rehearser].
+// Plan implements [httpapi.AdminBackend].
 func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,7 +89,7 @@ func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, er
 	return b.c.Plan, b.call(ctx, "plan %s %v", r.To, r.Stages)
 }
 
-// Rehearse implements [httpapi.Rehearser].
+// Rehearse implements [httpapi.AdminBackend].
 func (b *Backend) Rehearse(
 	ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal),
 ) (admin.Rehearsal, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// GetProcess implements [httpapi.Repairer]. Every process of the kind "campaign" exists, except for the key
+// GetProcess implements [httpapi.AdminBackend]. Every process of the kind "campaign" exists, except for the key
 // "none". The key "poisoned" yields a poisoned process.
 func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error) {
 	d := admin.ProcessDetail{
@@ -41,7 +41,7 @@ func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.
 	return d, err
 }
 
-// PutProcess implements [httpapi.Repairer].
+// PutProcess implements [httpapi.AdminBackend].
 func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,12 +54,12 @@ func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin
 	}, err
 }
 
-// PatchProcess implements [httpapi.Repairer].
+// PatchProcess implements [httpapi.AdminBackend].
 func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
 	return b.PutProcess(ctx, process, admin.PutRequest{State: r.Patch, ETag: r.ETag, DryRun: r.DryRun})
 }
 
-// CallProcess implements [httpapi.Repairer]. It echoes the request's body as the reply.
+// CallProcess implements [httpapi.AdminBackend]. It echoes the request's body as the reply.
 func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +67,7 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 	return admin.CallResult{Owner: Name(0), Reply: r.Body}, b.call(ctx, "call %s %s id=%s", process, r.Message, r.RequestID)
 }
 
-// DeleteProcesses implements [httpapi.Repairer]. It yields the selected processes without deleting them.
+// DeleteProcesses implements [httpapi.AdminBackend]. It yields the selected processes without deleting them.
 func (b *Backend) DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error] {
 	b.mu.Lock()
 	err := b.record("delete %s%s/%s dry=%t", r.Process, r.Kind, r.Prefix, r.DryRun)

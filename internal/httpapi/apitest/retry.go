@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// RetryRollout implements [httpapi.Pauser].
+// RetryRollout implements [httpapi.AdminBackend].
 func (b *Backend) RetryRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -26,7 +26,7 @@ func (b *Backend) RetryRollout(ctx context.Context, revision segue.Revision) (ad
 	return admin.Rollout{}, fmt.Errorf("rollout %d does not exist: %w", revision, segue.ErrNotFound)
 }
 
-// AcceptAnswers implements [httpapi.Pauser].
+// AcceptAnswers implements [httpapi.AdminBackend].
 func (b *Backend) AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

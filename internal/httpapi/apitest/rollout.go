@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// StartRollout implements [httpapi.Operator].
+// StartRollout implements [httpapi.AdminBackend].
 func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +69,7 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin
 	})
 }
 
-// UndoRollout implements [httpapi.Operator].
+// UndoRollout implements [httpapi.AdminBackend].
 func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,7 +90,7 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 	return admin.Rollout{}, fmt.Errorf("no rollout was completed, there is nothing to undo: %w", segue.ErrRefused)
 }
 
-// AbortRollout implements [httpapi.Operator].
+// AbortRollout implements [httpapi.AdminBackend].
 func (b *Backend) AbortRollout(
 	ctx context.Context, revision segue.Revision, r admin.AbortRequest,
 ) (admin.Rollout, error) {
@@ -121,7 +121,7 @@ func (b *Backend) AbortRollout(
 	return admin.Rollout{}, fmt.Errorf("there is no rollout %d: %w", revision, segue.ErrNotFound)
 }
 
-// PauseRollout implements [httpapi.Operator].
+// PauseRollout implements [httpapi.AdminBackend].
 func (b *Backend) PauseRollout(ctx context.Context, revision segue.Revision, r admin.PauseRequest) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,7 +141,7 @@ func (b *Backend) PauseRollout(ctx context.Context, revision segue.Revision, r a
 	return admin.Rollout{}, fmt.Errorf("rollout %d has ended: %w", revision, segue.ErrRefused)
 }
 
-// ResumeRollout implements [httpapi.Operator].
+// ResumeRollout implements [httpapi.AdminBackend].
 func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r admin.ResumeRequest) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -169,7 +169,7 @@ func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r 
 	return admin.Rollout{}, fmt.Errorf("rollout %d is not paused: %w", revision, segue.ErrRefused)
 }
 
-// FinalizeRollout implements [httpapi.Operator].
+// FinalizeRollout implements [httpapi.AdminBackend].
 func (b *Backend) FinalizeRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Versions implements [httpapi.Surveyor]. Releases after the first have version 2 of the kind "campaign", and the
+// Versions implements [httpapi.AdminBackend]. Releases after the first have version 2 of the kind "campaign", and the
 // additional kind "sponsor".
 func (b *Backend) Versions(context.Context) []admin.ReleaseVersions {
 	b.mu.Lock()
