@@ -107,15 +107,17 @@ func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 
-	if err := c.ask(ctx, leader, opCheckpointed, b, nil); !errors.Is(err, segue.ErrUnsupported) {
+	if err := opCheckpointed.tell(ctx, c, leader, b); !errors.Is(err, segue.ErrUnsupported) {
 		return err
 	}
 
 	return nil // a leader running Segue 0.1.0 lacks this request, and fences the node after Config.FenceAfter
 }
 
+var opCheckpointed = bareOp[nodeBody]{code: codeCheckpointed}
+
 // checkpointed handles opCheckpointed on the leader.
-func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
+func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
 	if err := c.leases.wait(ctx); err != nil {
 		return err
 	}

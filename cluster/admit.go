@@ -8,7 +8,18 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// admit handles opJoin on the leader.
+var opJoin = op[ownership.Join, segue.Incarnation]{code: codeJoin}
+
+// serveJoin handles opJoin on the leader.
+func (c *Cluster) serveJoin(ctx context.Context, from segue.NodeID, req *ownership.Join) (*segue.Incarnation, error) {
+	if err := checkSender(from, req.Node); err != nil {
+		return nil, err
+	}
+
+	return c.admit(ctx, *req)
+}
+
+// admit makes a node a member, and returns its incarnation.
 func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader

@@ -18,19 +18,24 @@ type askBody struct {
 // because it may be sent twice. Errors keep their codes; a node without a handler returns
 // [segue.ErrUnsupported].
 func (c *Cluster) Ask(ctx context.Context, node segue.NodeID, question []byte) (answer []byte, err error) {
-	var a askBody
-
-	err = c.ask(ctx, node, opAsk, &askBody{question}, &a)
+	a, err := opAsk.ask(ctx, c, node, &askBody{question})
 
 	return a.Bytes, err
 }
 
-func (c *Cluster) asked(ctx context.Context, from segue.NodeID, body []byte) (*askBody, error) {
-	var q askBody
-	if err := wire.Unmarshal(body, &q, requestLimits()); err != nil {
-		return nil, fmt.Errorf("question: %w: %w", segue.ErrBadRequest, err)
+var opAsk = op[askBody, askBody]{code: codeAsk, decode: decodeQuestion}
+
+// decodeQuestion is like [decodeStrictly], but accepts a request as large as a record.
+func decodeQuestion(body []byte, request any) error {
+	if err := wire.Unmarshal(body, request, requestLimits()); err != nil {
+		return fmt.Errorf("question: %w: %w", segue.ErrBadRequest, err)
 	}
 
+	return nil
+}
+
+// asked handles opAsk.
+func (c *Cluster) asked(ctx context.Context, from segue.NodeID, q *askBody) (*askBody, error) {
 	if c.cfg.Asked == nil {
 		return nil, fmt.Errorf("this node has no request handler: %w", segue.ErrUnsupported)
 	}

@@ -145,7 +145,7 @@ func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.T
 	ctx, cancel := context.WithTimeout(ctx, rewoundTimeout)
 	defer cancel()
 
-	switch err := c.ask(ctx, rival, opRewound, req, nil); {
+	switch err := opRewound.tell(ctx, c, rival, req); {
 	case errors.Is(err, segue.ErrFenced) && !c.Joined():
 		return false, err
 	case err != nil: // a member is not ended by a branch that refuses it: its own may only lack a quorum
@@ -235,15 +235,12 @@ func (b *branch) markCopies(ctx context.Context, marked []uint64) []uint64 {
 	return copies
 }
 
+var opRewound = bareOp[rewoundBody]{code: codeRewound}
+
 // recordRewind handles opRewound. It believes only a member that has not joined since the histories diverged. Any
 // other sender ran on a copy, apart from this cluster.
-func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, request []byte) error {
+func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, req *rewoundBody) error {
 	c := b.c
-
-	req, err := open[rewoundBody](request)
-	if err != nil {
-		return err
-	}
 
 	own, m := c.raft.Timeline(), c.record(from)
 	common := timeline.Common(own, req.Timeline)

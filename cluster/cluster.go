@@ -56,6 +56,8 @@ type Cluster struct {
 	branch    *branch
 	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.order]
 
+	handlers map[opcode]handler // read-only after New
+
 	remembered *ownership.Table // read-only table that the data directory held at startup
 
 	// Peers carries requests to other nodes.
@@ -224,6 +226,7 @@ func (c *Cluster) assemble() error {
 	}
 
 	c.joiner = newJoiner(c)
+	c.handlers = c.controlHandlers()
 
 	return nil
 }

@@ -26,7 +26,7 @@ func TestControlOnTheWire(t *testing.T) {
 	spans := timeline.Timeline{{Term: 1, Began: 2, After: 3, Last: 4}}
 
 	for name, message := range map[string]any{
-		"envelope": &envelope{Op: opRenew, Body: []byte{0xc0}},
+		"envelope": &envelope{Op: codeRenew, Body: []byte{0xc0}},
 		"answer":   &answer{Code: "not_leader", Detail: "why", Leader: id, Body: []byte{0xc0}},
 		"status": &Status{
 			Node: id, Name: "shop_1@h", Start: 1, Cluster: ownership.ClusterID{2}, Generation: 3, Virgin: true, Expect: 4, Leader: id,
@@ -69,6 +69,19 @@ func TestControlOnTheWire(t *testing.T) {
 		},
 	} {
 		wiretest.Message(t, name, message)
+	}
+}
+
+// The compiler cannot tell that an operation is missing from the table of handlers.
+func TestEveryOpcodeHasAHandler(t *testing.T) {
+	t.Parallel()
+
+	handlers := new(Cluster).controlHandlers()
+
+	for code := codeStatus; code < codeEnd; code++ {
+		if _, ok := handlers[code]; !ok {
+			t.Errorf("opcode %d has no handler", code)
+		}
 	}
 }
 

@@ -111,9 +111,7 @@ func (c *Cluster) askCookies(ctx context.Context, body *cookieBody, but []segue.
 // connections that were made with the old cookie.
 func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *cookieBody) cookie.Node {
 	for {
-		var n cookie.Node
-
-		err := c.ask(ctx, id, opCookie, body, &n)
+		n, err := opCookie.ask(ctx, c, id, body)
 		if err == nil {
 			return n
 		}
@@ -124,9 +122,11 @@ func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *cookieBo
 	}
 }
 
+var opCookie = op[cookieBody, cookie.Node]{code: codeCookie}
+
 // changeCookie performs a rotation step on this node and returns the resulting state. The zero step changes
 // nothing.
-func (c *Cluster) changeCookie(ctx context.Context, b *cookieBody) (*cookie.Node, error) {
+func (c *Cluster) changeCookie(ctx context.Context, _ segue.NodeID, b *cookieBody) (*cookie.Node, error) {
 	if c.cfg.Cookies == nil {
 		return nil, fmt.Errorf("this node has no cookie file: %w", segue.ErrUnsupported)
 	}

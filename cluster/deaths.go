@@ -85,7 +85,16 @@ func (w witness) certify(ctx context.Context, m *nodeBody) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	if err := w.c.ask(ctx, leader, opCertify, m, nil); err != nil {
+	if err := opCertify.tell(ctx, w.c, leader, m); err != nil {
 		w.c.cfg.Logger.DebugContext(ctx, "failed to confirm a peer's death", "node", m.Node, "err", err)
 	}
+}
+
+var opCertify = bareOp[nodeBody]{code: codeCertify}
+
+// recordDeath handles opCertify on the leader.
+func (c *Cluster) recordDeath(_ context.Context, _ segue.NodeID, b *nodeBody) error {
+	defer wake(c.wakeDuties)
+
+	return c.leases.Certify(b.Node, b.Inc)
 }

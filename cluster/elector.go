@@ -43,6 +43,15 @@ func (e elector) watch(ctx context.Context) {
 	}
 }
 
+var opLeaderDied = op[nodeBody, struct{}]{code: codeLeaderDied}
+
+// leaderDied handles opLeaderDied.
+func (e elector) leaderDied(ctx context.Context, _ segue.NodeID, dead *nodeBody) (*struct{}, error) {
+	e.replaceDead(ctx, dead)
+
+	return &struct{}{}, nil
+}
+
 // replaceDead starts an election if the leader is a run of a node that is confirmed dead.
 func (e elector) replaceDead(ctx context.Context, dead *nodeBody) {
 	term := e.c.raft.Term()
@@ -86,7 +95,7 @@ func (e elector) replace(ctx context.Context, leader segue.NodeID, term uint64, 
 			return // a majority would not vote for it
 		}
 
-		err := e.c.ask(ctx, v.Node, opCampaign, &campaignBody{Term: term}, nil)
+		err := opCampaign.tell(ctx, e.c, v.Node, &campaignBody{Term: term})
 		if !errors.Is(err, segue.ErrUnsupported) { // a voter running Segue 0.4.0 votes, but cannot campaign
 			e.c.cfg.Logger.DebugContext(ctx, "requested an early election", "candidate", v.Name, "term", term, "err", err)
 
@@ -106,8 +115,8 @@ func (e elector) canvass(ctx context.Context, voters []segue.NodeID) []survivor 
 
 	for i, id := range voters {
 		asking.Go(func() {
-			var end logEndBody
-			if err := e.c.ask(ctx, id, opLogEnd, &struct{}{}, &end); err != nil {
+			end, err := opLogEnd.ask(ctx, e.c, id, &struct{}{})
+			if err != nil {
 				return
 			}
 
@@ -122,13 +131,10 @@ func (e elector) canvass(ctx context.Context, voters []segue.NodeID) []survivor 
 	return slices.DeleteFunc(answers, func(v survivor) bool { return v.Node.IsZero() })
 }
 
-// campaign handles opCampaign.
-func (e elector) campaign(ctx context.Context, request []byte) error {
-	b, err := open[campaignBody](request)
-	if err != nil {
-		return err
-	}
+var opCampaign = bareOp[campaignBody]{code: codeCampaign}
 
+// campaign handles opCampaign.
+func (e elector) campaign(ctx context.Context, _ segue.NodeID, b *campaignBody) error {
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
 	defer cancel()
 

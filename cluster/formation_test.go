@@ -192,7 +192,7 @@ func TestNodeOfAnOldVersion(t *testing.T) {
 		}
 
 		request, err := wire.Marshal(&struct {
-			Op   uint8  `msgpack:"o"` // 3 is opJoin
+			Op   uint8  `msgpack:"o"` // 3 is codeJoin
 			Body []byte `msgpack:"b"`
 		}{3, join})
 		if err != nil {

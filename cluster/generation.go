@@ -77,9 +77,7 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 			continue
 		}
 
-		var b generationBody
-
-		err := c.ask(ctx, m.Node, opGeneration, &struct{}{}, &b)
+		b, err := opGeneration.ask(ctx, c, m.Node, &struct{}{})
 		if err == nil {
 			return b.First, nil
 		}
@@ -92,8 +90,10 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 	return 1, errors.Join(errs...)
 }
 
+var opGeneration = op[struct{}, generationBody]{code: codeGeneration, decode: ignoreBody}
+
 // serveGeneration answers opGeneration.
-func (c *Cluster) serveGeneration(ctx context.Context) (*generationBody, error) {
+func (c *Cluster) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct{}) (*generationBody, error) {
 	if c.cfg.FirstGeneration == nil {
 		return nil, fmt.Errorf("this node has no shared store: %w", segue.ErrUnsupported)
 	}

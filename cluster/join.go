@@ -269,8 +269,8 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", segue.ErrStopping)
 	}
 
-	var inc segue.Incarnation
-	if err := j.c.ask(ask, leader, opJoin, &req, &inc); err != nil {
+	inc, err := opJoin.ask(ask, j.c, leader, &req)
+	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
 

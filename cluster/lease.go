@@ -97,7 +97,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 
 	err := c.reportProfile(ctx, leader)
 	if err == nil {
-		err = c.ask(ctx, leader, opRenew, body, &grant.grantBody)
+		grant.grantBody, err = opRenew.ask(ctx, c, leader, body)
 	}
 
 	if err != nil {

@@ -236,8 +236,8 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 		return err
 	}
 
-	var r leaveBody
-	if err := c.ask(ctx, leader, opLeave, &nodeBody{Node: c.id, Inc: inc}, &r); err != nil {
+	r, err := opLeave.ask(ctx, c, leader, &nodeBody{Node: c.id, Inc: inc})
+	if err != nil {
 		return err
 	}
 
@@ -319,13 +319,17 @@ func (c *Cluster) drained(ctx context.Context) error {
 	}
 }
 
+var opLeave = op[nodeBody, leaveBody]{code: codeLeave}
+
 // release handles opLeave on the leader. It only records the request and reports progress; the leader's loops
 // replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
 // holds nothing and is draining, which prevents new assignments.
-func (c *Cluster) release(node segue.NodeID, inc segue.Incarnation) (*leaveBody, error) {
+func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
 	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
+
+	node, inc := b.Node, b.Inc
 
 	var member, free, together bool
 

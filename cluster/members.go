@@ -34,14 +34,14 @@ func (c *Cluster) Survey(ctx context.Context) []membership.Member {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 
-	report := &leasesBody{}
-	if err := c.ask(ctx, leader, opLeases, &struct{}{}, report); err != nil {
+	report, err := opLeases.ask(ctx, c, leader, &struct{}{})
+	if err != nil {
 		c.cfg.Logger.DebugContext(ctx, "failed to get lease status from the leader", "err", err)
 
-		report = nil
+		return c.membersWith(nil)
 	}
 
-	return c.membersWith(report)
+	return c.membersWith(&report)
 }
 
 func (c *Cluster) membersWith(report *leasesBody) []membership.Member {
@@ -88,6 +88,18 @@ func (c *Cluster) membersWith(report *leasesBody) []membership.Member {
 // Relayed returns the nodes that this node could not dial directly in the last two minutes, and reached through
 // another peer instead.
 func (c *Cluster) Relayed() []segue.NodeID { return c.transport.Relayed() }
+
+var opLeases = op[struct{}, leasesBody]{code: codeLeases, decode: ignoreBody}
+
+// serveLeases handles opLeases on the leader.
+func (c *Cluster) serveLeases(context.Context, segue.NodeID, *struct{}) (*leasesBody, error) {
+	report, leads := c.leaseReport()
+	if !leads {
+		return nil, segue.ErrNoLeader
+	}
+
+	return report, nil
+}
 
 // leaseReport returns the members' leases, or false if this node is not the leader.
 func (c *Cluster) leaseReport() (*leasesBody, bool) {
@@ -159,16 +171,18 @@ func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 
-	var all countsBody
-	if err := c.ask(ctx, leader, opCounts, &struct{}{}, &all); err != nil {
+	all, err := opCounts.ask(ctx, c, leader, &struct{}{})
+	if err != nil {
 		c.cfg.Logger.DebugContext(ctx, "failed to get process counts from the leader", "err", err)
 	}
 
 	return c.byNode(all.Shards)
 }
 
+var opCounts = op[struct{}, countsBody]{code: codeCounts, decode: ignoreBody}
+
 // countsOfAll handles opCounts on the leader.
-func (c *Cluster) countsOfAll() (*countsBody, error) {
+func (c *Cluster) countsOfAll(context.Context, segue.NodeID, *struct{}) (*countsBody, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader
 	}
@@ -190,6 +204,8 @@ func (c *Cluster) byNode(shards []countBody) map[segue.NodeID]uint64 {
 
 	return byNode
 }
+
+var opRenew = op[renewBody, grantBody]{code: codeRenew}
 
 // grantFor handles opRenew on the leader. A voter also receives the process counts, which it needs
 // if it becomes the leader.

@@ -65,13 +65,10 @@ func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
 	return c.raft.AddStandby(ctx, node, limit)
 }
 
-// relayLog answers opPull.
-func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, request []byte) (*pulledBody, error) {
-	b, err := open[pullBody](request)
-	if err != nil {
-		return nil, err
-	}
+var opPull = op[pullBody, pulledBody]{code: codePull}
 
+// relayLog answers opPull.
+func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *pullBody) (*pulledBody, error) {
 	if b.Request == nil {
 		return &pulledBody{Servers: c.serverIDs()}, nil
 	}
@@ -230,9 +227,7 @@ func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.Re
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 
-	var b pulledBody
-
-	err := o.c.ask(ctx, node, opPull, &pullBody{Request: req}, &b)
+	b, err := opPull.ask(ctx, o.c, node, &pullBody{Request: req})
 	if o.c.branch.excludes(o.c.intros.start(node)) { // checked after the request, whose handshake reveals a divergence
 		return pulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
 	}

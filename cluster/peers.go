@@ -154,15 +154,20 @@ func refusedAsFenced(err error) bool {
 	return !errors.As(err, &own) && errors.Is(err, segue.ErrFenced)
 }
 
+var opStatus = op[struct{}, Status]{code: codeStatus, decode: ignoreBody}
+
+// serveStatus handles opStatus.
+func (c *Cluster) serveStatus(context.Context, segue.NodeID, *struct{}) (*Status, error) {
+	return new(c.Status()), nil
+}
+
 func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	var s Status
-
 	sent := c.cfg.Clock()
 
-	err := c.ask(ctx, id, opStatus, &struct{}{}, &s)
+	s, err := opStatus.ask(ctx, c, id, &struct{}{})
 	if err == nil {
 		c.cfg.Time.Observe(id, s.Time, sent)
 	}

@@ -54,35 +54,30 @@ func (w witness) reportPredecessor(ctx context.Context, peer segue.NodeID) error
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	var p predecessorBody
-
-	err := w.c.ask(ctx, peer, opPredecessor, &nameBody{Name: w.c.cfg.Name.String()}, &p)
+	p, err := opPredecessor.ask(ctx, w.c, peer, &nameBody{Name: w.c.cfg.Name.String()})
 
 	switch {
 	case err != nil || p.Run.Inc == 0 || p.Leader.IsZero() || !w.isDead(ctx, &p.Run, deathwatch.CertifyOriginal):
 		return err
 	case p.Leader == p.Run.Node && !w.c.raft.IsLeader():
-		return w.c.ask(ctx, peer, opLeaderDied, &p.Run, nil)
+		return opLeaderDied.tell(ctx, w.c, peer, &p.Run)
 	}
 
 	defer wake(w.c.joiner.retry)
 
 	if p.Run.Node == w.c.id {
 		// The Join will end that incarnation. A fence could reassign shards that this data directory still holds.
-		return w.c.ask(ctx, p.Leader, opRestarted, &p.Run, nil)
+		return opRestarted.tell(ctx, w.c, p.Leader, &p.Run)
 	}
 
-	return w.c.ask(ctx, p.Leader, opCertify, &p.Run, nil)
+	return opCertify.tell(ctx, w.c, p.Leader, &p.Run)
 }
+
+var opPredecessor = op[nameBody, predecessorBody]{code: codePredecessor}
 
 // predecessorOf handles opPredecessor. A node's predecessor is the live member with its ID, or else one with its
 // name and no data directory.
-func (w witness) predecessorOf(node segue.NodeID, request []byte) (*predecessorBody, error) {
-	b, err := open[nameBody](request)
-	if err != nil {
-		return nil, err
-	}
-
+func (w witness) predecessorOf(_ context.Context, node segue.NodeID, b *nameBody) (*predecessorBody, error) {
 	p := &predecessorBody{}
 	p.Leader, _ = w.c.raft.Leader()
 
@@ -96,4 +91,13 @@ func (w witness) predecessorOf(node segue.NodeID, request []byte) (*predecessorB
 	})
 
 	return p, nil
+}
+
+var opRestarted = op[nodeBody, struct{}]{code: codeRestarted}
+
+// recordRestart handles opRestarted on the leader.
+func (c *Cluster) recordRestart(_ context.Context, _ segue.NodeID, b *nodeBody) (*struct{}, error) {
+	c.leases.Superseded(b.Node, b.Inc)
+
+	return &struct{}{}, nil
 }

@@ -72,7 +72,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		leader: leader, term: c.raft.Term(), profile: body.Profile, withdrawn: body.Withdrawn, offering: len(body.Standings) > 0,
 	}
 	if receipt != c.profiles.sent || receipt.offering {
-		err := c.ask(ctx, leader, opProfile, body, nil)
+		err := opProfile.tell(ctx, c, leader, body)
 		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader running Segue 0.1.0 does not use profiles
 			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // it may have arrived
 
@@ -91,13 +91,19 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 // including one that is still in flight.
 func (c *Cluster) ReportedUnproven() bool { return c.profiles.unproven.Load() }
 
-// record stores the profile in a request of opProfile.
-func (p *profiles) record(from segue.NodeID, request []byte) error {
-	var b profileBody
-	if err := wire.UnmarshalOpen(request, &b, controlLimits()); err != nil {
+var opProfile = bareOp[profileBody]{code: codeProfile, decode: decodeProfile}
+
+// decodeProfile skips unknown fields, so that a later version of Segue can extend the profile.
+func decodeProfile(body []byte, request any) error {
+	if err := wire.UnmarshalOpen(body, request, controlLimits()); err != nil {
 		return fmt.Errorf("profile: %w: %w", segue.ErrBadRequest, err)
 	}
 
+	return nil
+}
+
+// record stores the profile in a request of opProfile.
+func (p *profiles) record(_ context.Context, from segue.NodeID, b *profileBody) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -107,7 +113,7 @@ func (p *profiles) record(from segue.NodeID, request []byte) error {
 
 	if former := p.reported[from]; b.Inc >= former.Inc {
 		b.Withdrawn = b.Withdrawn || (former.Withdrawn && b.Inc == former.Inc) // an earlier report may arrive late
-		p.reported[from] = b
+		p.reported[from] = *b
 	}
 
 	return nil

@@ -59,15 +59,12 @@ func (p *promise) founder() segue.NodeID {
 	return p.given.Node
 }
 
-// askedPromise answers a node that wants to form a cluster.
-func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, body []byte) error {
-	b, err := open[promiseBody](body)
-	if err != nil {
-		return err
-	}
+var opPromise = bareOp[promiseBody]{code: codePromise}
 
-	if b.Node != from {
-		return fmt.Errorf("node %s sent a request on behalf of node %s: %w", from, b.Node, segue.ErrBadRequest)
+// askedPromise answers a node that wants to form a cluster.
+func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *promiseBody) error {
+	if err := checkSender(from, b.Node); err != nil {
+		return err
 	}
 
 	return j.promiseTo(ctx, *b)
@@ -147,5 +144,5 @@ func (j *joiner) askPromise(ctx context.Context, id segue.NodeID, b promiseBody)
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	return j.c.ask(ctx, id, opPromise, &b, nil)
+	return opPromise.tell(ctx, j.c, id, &b)
 }

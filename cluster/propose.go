@@ -78,12 +78,19 @@ func (c *Cluster) proposeOnce(ctx context.Context, entry []byte) (*ownership.Res
 		return nil, segue.ErrNoLeader
 	}
 
-	r := &ownership.Result{}
-	if err := c.ask(ctx, leader, opPropose, &proposeBody{Entry: entry}, r); err != nil {
+	r, err := opPropose.ask(ctx, c, leader, &proposeBody{Entry: entry})
+	if err != nil {
 		return nil, err
 	}
 
-	return r, nil
+	return &r, nil
+}
+
+var opPropose = op[proposeBody, ownership.Result]{code: codePropose}
+
+// serveProposal handles opPropose on the leader.
+func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *proposeBody) (*ownership.Result, error) {
+	return c.proposeHere(ctx, b.Entry)
 }
 
 // proposeHere appends an entry on this node, if it leads.

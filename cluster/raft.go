@@ -77,7 +77,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 		return segue.ErrNoLeader
 	}
 
-	if err := c.ask(ctx, before, opTransfer, &nodeBody{Node: to}, nil); err != nil {
+	if err := opTransfer.tell(ctx, c, before, &nodeBody{Node: to}); err != nil {
 		return fmt.Errorf("transfer leadership: %w", err)
 	}
 
@@ -95,10 +95,12 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 	}
 }
 
+var opTransfer = bareOp[nodeBody]{code: codeTransfer}
+
 // transfer handles [Cluster.TransferLeader] on the leader.
-func (c *Cluster) transfer(ctx context.Context, to segue.NodeID) error {
-	if !to.IsZero() {
-		return c.raft.TransferTo(ctx, to)
+func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *nodeBody) error {
+	if !to.Node.IsZero() {
+		return c.raft.TransferTo(ctx, to.Node)
 	}
 
 	servers, err := c.Servers(ctx)
@@ -131,7 +133,7 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 
 		err := error(segue.ErrNoLeader)
 		if leader, led := c.raft.Leader(); led {
-			err = c.ask(ctx, leader, opRemove, &nodeBody{Node: node}, &gone)
+			gone, err = opRemove.ask(ctx, c, leader, &nodeBody{Node: node})
 		}
 
 		switch {
@@ -147,9 +149,11 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 	}
 }
 
+var opRemove = op[nodeBody, bool]{code: codeRemove}
+
 // remove handles [Cluster.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
 // out of Raft's configuration yet.
-func (c *Cluster) remove(node segue.NodeID) (*bool, error) {
+func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *nodeBody) (*bool, error) {
 	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
@@ -159,19 +163,19 @@ func (c *Cluster) remove(node segue.NodeID) (*bool, error) {
 		known bool
 	)
 
-	c.machine.View(func(t *ownership.Table) { m, known = t.Members[node] })
+	c.machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
 
 	if known && !m.Fenced {
 		return nil, fmt.Errorf("%s is an active member: stop it, and it leaves automatically: %w", m.Name, segue.ErrRefused)
 	}
 
-	gone := !c.inRaft(node)
+	gone := !c.inRaft(b.Node)
 
 	c.leaveMu.Lock()
 	defer c.leaveMu.Unlock()
 
-	if _, asked := c.leaving[node]; !asked && !gone {
-		c.leaving[node] = time.Now()
+	if _, asked := c.leaving[b.Node]; !asked && !gone {
+		c.leaving[b.Node] = time.Now()
 	}
 
 	return &gone, nil

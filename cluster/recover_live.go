@@ -92,7 +92,7 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 		return RecoveryPlan{}, err
 	}
 
-	if err := c.ask(ctx, s.base.Node, opRecover, request, nil); err != nil {
+	if err := opRecover.tell(ctx, c, s.base.Node, request); err != nil {
 		if answer := new(remoteError); !errors.As(err, &answer) {
 			err = fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err)
 		}
@@ -165,9 +165,7 @@ func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (survivor,
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	var end logEndBody
-
-	_ = c.ask(ctx, id, opLogEnd, &struct{}{}, &end) // on failure end stays zero, so the recovery will not start from its log
+	end, _ := opLogEnd.ask(ctx, c, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
 
 	return survivor{Status: status, end: consensus.Position(end)}, true
 }
@@ -226,22 +224,24 @@ func (s *survey) check(b *recoverBody) error {
 	return s.Needed(b.Lost)
 }
 
-// controlRecovery answers opLogEnd and opRecover.
-func (c *Cluster) controlRecovery(ctx context.Context, e *envelope) (*logEndBody, error) {
-	if e.Op == opRecover {
-		b, err := open[recoverBody](e.Body)
-		if err == nil {
-			err = c.refound(ctx, b)
-		}
+var opLogEnd = op[struct{}, logEndBody]{code: codeLogEnd, decode: ignoreBody}
 
-		if err != nil {
-			return nil, err
-		}
-	}
-
+// serveLogEnd handles opLogEnd.
+func (c *Cluster) serveLogEnd(context.Context, segue.NodeID, *struct{}) (*logEndBody, error) {
 	end, err := c.raft.LogEnd()
 
 	return (*logEndBody)(&end), err
+}
+
+var opRecover = op[recoverBody, logEndBody]{code: codeRecover}
+
+// serveRecovery handles opRecover.
+func (c *Cluster) serveRecovery(ctx context.Context, from segue.NodeID, b *recoverBody) (*logEndBody, error) {
+	if err := c.refound(ctx, b); err != nil {
+		return nil, err
+	}
+
+	return c.serveLogEnd(ctx, from, &struct{}{})
 }
 
 // refound makes this node the only voter of the next generation. It repeats all checks,

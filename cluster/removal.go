@@ -69,12 +69,14 @@ func (c *Cluster) stillMember(ctx context.Context) error {
 		return err
 	}
 
-	return c.ask(ctx, leader, opMember, &nodeBody{Node: c.id, Inc: c.Inc()}, nil)
+	return opMember.tell(ctx, c, leader, &nodeBody{Node: c.id, Inc: c.Inc()})
 }
+
+var opMember = bareOp[nodeBody]{code: codeMember}
 
 // member returns an error that matches [segue.ErrFenced] if an incarnation is not a live member. It runs on the
 // leader.
-func (c *Cluster) member(ctx context.Context, b *nodeBody) error {
+func (c *Cluster) member(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
 	if err := c.leases.wait(ctx); err != nil {
 		return err
 	}
@@ -103,7 +105,7 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	for {
 		err := error(segue.ErrNoLeader)
 		if leader, led := c.raft.Leader(); led {
-			err = c.ask(ctx, leader, opForceLeave, &nodeBody{Node: node, Inc: inc}, nil)
+			err = opForceLeave.tell(ctx, c, leader, &nodeBody{Node: node, Inc: inc})
 		}
 
 		if again := errors.Is(err, segue.ErrNoLeader) || errors.Is(err, segue.ErrRetry); !again || !clock.Pause(ctx, retryPause) {
@@ -122,9 +124,11 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	return nil
 }
 
+var opForceLeave = bareOp[nodeBody]{code: codeForceLeave}
+
 // forceLeave handles [Cluster.ForceLeave] on the leader. A node cannot serve after its lease has expired, so its
 // death need not be confirmed.
-func (c *Cluster) forceLeave(ctx context.Context, b *nodeBody) error {
+func (c *Cluster) forceLeave(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
 	var (
 		m     ownership.Member
 		known bool

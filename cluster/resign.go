@@ -102,9 +102,7 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 
 	self := &nodeBody{Node: c.id, Inc: c.Inc(), Start: c.start}
 
-	var r leaveBody
-
-	switch err := c.ask(ctx, leader, opResign, self, &r); {
+	switch r, err := opResign.ask(ctx, c, leader, self); {
 	case errors.Is(err, segue.ErrUnsupported): // a leader running Segue 0.1.0 replaces this voter only after fencing it
 	case err != nil:
 		return err
@@ -114,7 +112,7 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 
 	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a
 	// loss. A suspended node gets no lease.
-	err := c.ask(ctx, leader, opRenew, c.renewal(ctx), nil)
+	err := opRenew.tell(ctx, c, leader, c.renewal(ctx))
 	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !c.withdrawn.Load()) {
 		return err
 	}
@@ -123,12 +121,14 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 		return c.reportCheckpoint(ctx, leader, self)
 	}
 
-	return c.ask(ctx, leader, opCertify, self, nil)
+	return opCertify.tell(ctx, c, leader, self)
 }
+
+var opResign = op[nodeBody, leaveBody]{code: codeResign}
 
 // releaseVote handles opResign on the leader: the node is taken out of Raft's configuration
 // like one that leaves, although it still owns shards.
-func (c *Cluster) releaseVote(b *nodeBody) (*leaveBody, error) {
+func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
 	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
