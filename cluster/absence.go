@@ -206,7 +206,7 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 		early = succession.OwnerInDoubt(t, ev, holder.Node, ev.Members[holder.Node].Checkpointed)
 	})
 
-	// An address can be reused while its former user still runs, with the lease of a former leader.
+	// The previous holder of a reused address may still be running, with a lease from a former leader.
 	displaced = displaced && (c.absences.of(&holder).checkpointed || !c.leases.MayServe(&holder, c.cfg.Clock()))
 
 	if !displaced && !c.rejoins(&holder) {

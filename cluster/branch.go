@@ -20,10 +20,10 @@ import (
 const extBranch = "branch"
 
 const (
-	// How long a starting node leaves elections to a peer that knows of committed entries that this
-	// node lacks. It is bounded because that peer may be unable to lead.
+	// electionHold is how long a starting node stays out of elections after a peer has reported committed entries that
+	// this node lacks. The wait is limited because that peer may be unable to lead.
 	electionHold = 10 * time.Second
-	maxDiverged  = 256 // runs that are remembered as belonging to another branch
+	maxDiverged  = 256 // limits the number of remembered runs of other branches
 )
 
 // A branchReport says which history a node follows, and whether that history is in service. It is part of the wire format.
@@ -34,7 +34,7 @@ type branchReport struct {
 	Addr     string            `msgpack:"a"` // its gossip address, "" until gossip runs
 }
 
-// branchOf returns false for a peer that runs Segue 0.5.0 or earlier.
+// branchOf returns the report in a peer's handshake, or false if there is none, as with Segue 0.5.0 or earlier.
 func branchOf(peer *transport.Intro) (s branchReport, stated bool) {
 	if b, sent := peer.Ext[extBranch]; !sent || wire.UnmarshalOpen(b, &s, controlLimits()) != nil {
 		return branchReport{}, false
@@ -43,16 +43,16 @@ func branchOf(peer *transport.Intro) (s branchReport, stated bool) {
 	return s, true
 }
 
-// A branch keeps this node's history apart from those that copies of data directories begin: clones that run next to
-// their originals, and restored snapshots. It learns of them from handshakes. A branch in service never gives way.
-// See docs/internals/branches.md.
+// A branch separates this node's Raft history from the histories that start from copied data directories: clones that
+// run next to their originals, and restored snapshots. It detects them in handshakes. A branch that is in service never
+// yields to another. See docs/internals/branches.md.
 type branch struct {
 	c *Cluster
 
 	mu       sync.Mutex           // guards the fields below
 	diverged map[uint64]time.Time // the runs of other branches, by start token, with their last handshakes
-	rival    segue.NodeID         // the latest of them that had a lease, or zero
-	rivalAt  time.Time            // that handshake
+	rival    segue.NodeID         // the node of another branch that most recently reported a lease, or zero
+	rivalAt  time.Time            // the time of the rival's last handshake
 	agreed   time.Time            // the last handshake with a peer that had a lease in this branch
 	ahead    uint64               // the highest index that a peer of this branch knew to be committed
 	aheadAt  time.Time
@@ -147,8 +147,8 @@ func (b *branch) supersededBy() (segue.NodeID, bool) {
 	return rival, !rival.IsZero() && !b.inService()
 }
 
-// mustYield reports whether this node has to give way before it joins. A rival that has stopped holds no node back,
-// because it can no longer record the loss.
+// mustYield reports whether this node must abandon its branch before it joins. A rival that has stopped does not count,
+// because it cannot record the loss.
 func (b *branch) mustYield() bool {
 	rival, superseded := b.supersededBy()
 	if !superseded {
@@ -164,8 +164,8 @@ func (b *branch) mustYield() bool {
 	})
 }
 
-// refusal returns why a connection with a peer of another branch is refused. Control requests pass while either
-// side may have to give way to the other.
+// refusal returns why a connection with a peer of another branch is refused. Control requests are allowed while either
+// branch may have to yield to the other.
 func (b *branch) refusal(proto string, peer *transport.Intro, s *branchReport) error {
 	if proto == transport.RPC && (!s.Leased || !b.inService()) {
 		return nil
@@ -232,7 +232,7 @@ func (b *branch) dialRaft(ctx context.Context, id segue.NodeID) (net.Conn, error
 	}
 	b.mu.Unlock()
 
-	if last := c.raft.Progress().LastIndex; last != 0 && last < committed { // it is 0 until Raft has started
+	if last := c.raft.Progress().LastIndex; last != 0 && last < committed { // the index is 0 until Raft has started
 		_ = conn.Close()
 
 		return nil, fmt.Errorf("this node's log ends at entry %d, but entry %d is committed: %w", last, committed, segue.ErrRetry)

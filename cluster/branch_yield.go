@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// A start waits this long for its own former address, and then for its former peers. Nodes that respond later are
-	// judged by their handshakes.
+	// A starting node waits originalTimeout for a response from its own former address, and then greetTimeout for its
+	// former peers. Nodes that respond later are checked during their handshakes.
 	originalTimeout = time.Second
 	greetTimeout    = 500 * time.Millisecond
 	maxGreeted      = 8
@@ -41,8 +41,8 @@ type rewoundBody struct {
 	Owned    []segue.ShardID   `msgpack:"o"` // the sender's shards, according to its own log
 }
 
-// vet checks the data directory against the nodes that it names. It runs before gossip and Raft, so that a copy can
-// neither attract its original's traffic nor vote.
+// vet contacts the nodes that the data directory lists, to detect whether the directory is a copy. It runs before
+// gossip and Raft start, so that a copy can neither attract its original's traffic nor vote.
 func (b *branch) vet(ctx context.Context) error {
 	if err := b.findOriginal(ctx); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (b *branch) findOriginal(ctx context.Context) error {
 	defer cancel()
 
 	conn, err := c.transport.Dial(ctx, c.id, transport.RPC)
-	if err == nil { // this run has responded
+	if err == nil { // the address belongs to this run
 		_ = conn.Close()
 	}
 
@@ -129,8 +129,9 @@ func (b *branch) greetFormerPeers(ctx context.Context) error {
 	return cmp.Or(refusals...)
 }
 
-// yield has the branch of a rival record the loss of this one, and then abandons this node's log. The records keep
-// the node's copies of shards from being deleted. It returns false, without an error, if it should be retried.
+// yield asks a node of another branch to record the loss of this branch, and then abandons this node's log. The loss
+// records keep the node's copies of shards from being deleted. It returns false, without an error, if it should be
+// retried.
 func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.Table) (yielded bool, _ error) {
 	c := b.c
 
@@ -148,7 +149,7 @@ func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.T
 	switch err := opRewound.tell(ctx, c, rival, req); {
 	case errors.Is(err, segue.ErrFenced) && !c.Joined():
 		return false, err
-	case err != nil: // a member is not ended by a branch that refuses it: its own may only lack a quorum
+	case err != nil: // a refusal is not fatal to a member, whose own branch may only lack a quorum
 		c.cfg.Logger.DebugContext(ctx, "failed to report a diverged Raft log", "to", rival, "err", err)
 
 		return false, nil
@@ -163,7 +164,7 @@ func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.T
 	return true, nil
 }
 
-// watch acts on the branches that this node meets after its start, until ctx is done.
+// watch stops this node if a branch that it meets after startup supersedes its own. It runs until ctx is done.
 func (b *branch) watch(ctx context.Context) {
 	c := b.c
 
@@ -265,7 +266,7 @@ func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, req *rewou
 		reports.Go(func() error { return b.reportRewound(ctx, id, &m, slices.Contains(req.Owned, id)) })
 	}
 
-	if err := reports.Wait(); err != nil { // drop err's code, which could end the sender
+	if err := reports.Wait(); err != nil { // drop err's code, which could make the sender exit
 		return fmt.Errorf("record the losses: %s: %w", err.Error(), segue.ErrRetry)
 	}
 
@@ -274,8 +275,8 @@ func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, req *rewou
 	return nil
 }
 
-// reportRewound records that a shard may lack the writes of a lost branch. That is not so if a shared store has the
-// shard, or if it belongs to the witness of that branch in both.
+// reportRewound records that a shard may lack the writes of a lost branch. It records nothing if the shard is in a
+// shared store, or if witness, the node that reported the lost branch, owns the shard in both branches.
 func (b *branch) reportRewound(ctx context.Context, id segue.ShardID, witness *ownership.Member, owned bool) error {
 	c := b.c
 

@@ -80,7 +80,7 @@ type Cluster struct {
 	departing atomic.Bool // the drain has ended, and this node asks to be removed
 	withdrawn atomic.Bool // Withdraw was called, so being fenced does not stop it from saving its copies
 
-	blank        atomic.Bool // this run began without a log of its branch, so it states no extLog
+	blank        atomic.Bool // this run began without a log of its branch, so its handshake omits extLog
 	resignFailed atomic.Bool // Resign gave up, so the leader may have changed this node's vote unnoticed
 
 	metaMu   sync.Mutex    // keeps older gossip metadata from replacing newer
@@ -501,7 +501,8 @@ func (c *Cluster) update(u Update) {
 	c.cfg.Applied(u)
 	c.delivered.Store(u.Index)
 
-	// Retried calls wait for the shard's next mirror, and a new leader learns from a renewal that it needs one.
+	// Renew early after a takeover. Retried calls wait for the shard's next mirror, and only a renewal tells a new
+	// leader that the shard needs one.
 	if u.Type == ownership.TypeRecover && slices.ContainsFunc(u.Shards, func(s ShardState) bool { return s.Owner == c.id }) {
 		wake(c.wakeLease)
 	}

@@ -165,7 +165,7 @@ type Config struct {
 	// Network opens the sockets. Default: the operating system's. Setting it disables the confirmation of deaths
 	// by file locks, because peers on a custom network may run anywhere.
 	Network gossip.Network
-	// Terms word the advice to operators. Default: in terms of flags.
+	// Terms selects how advice to operators names the settings. Default: as command-line flags.
 	Terms remedy.Terms
 	// Logger. Default: discard.
 	Logger *slog.Logger

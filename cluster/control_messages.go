@@ -39,7 +39,7 @@ type Status struct {
 	Contact int64 `msgpack:"k"`
 	// Founder is the node that it has promised to let form a new cluster, zero for none.
 	Founder segue.NodeID `msgpack:"o,omitempty"`
-	// Time has the readings of its clocks.
+	// Time holds the readings of the node's clocks.
 	Time clustertime.Reading `msgpack:"tm,omitempty"`
 }
 

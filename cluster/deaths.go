@@ -14,7 +14,7 @@ import (
 const deathEvery = 200 * time.Millisecond
 
 // A witness reports the deaths that liveness locks prove. Nothing else is proof: a firewall or a proxy can refuse
-// connections to a node that still serves, and a missing lock file says nothing.
+// connections to a node that still serves, and a lock file can be missing while its node runs.
 type witness struct{ c *Cluster }
 
 // watch reports confirmed deaths of nodes on this machine to the leader, until ctx is done.

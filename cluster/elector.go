@@ -20,14 +20,15 @@ type campaignBody struct {
 	Term uint64 `msgpack:"t"` // the term of the leader to replace
 }
 
-// An elector replaces a failed leader before Raft's own timeout does. Leases do not depend on it: grants rest on
-// term checks, and a new leader counts silence from its election. If it fails, Raft elects as usual.
+// An elector starts an election for a failed leader before Raft's own timeout does. The safety of leases does not
+// depend on it: each grant checks the term, and a new leader measures silence from its election. If the elector fails,
+// Raft elects a leader as usual.
 type elector struct{ c *Cluster }
 
 // watch replaces a leader that has been silent for a quarter of a short [Config].FailoverAfter, until ctx is done.
 //
-// Raft's own timeout stays. It also bounds the leader lease, within which a leader must remove a dead voter from an
-// even configuration, and the time for which observers remember the leader between two pulls.
+// Shortening Raft's timeout instead would also shorten the leader lease, within which a leader must remove a dead voter
+// from an even configuration, and the time for which observers remember the leader between two pulls.
 func (e elector) watch(ctx context.Context) {
 	c := e.c
 	limit := c.cfg.FailoverAfter / 4

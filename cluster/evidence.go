@@ -25,7 +25,7 @@ type orphanWatch struct {
 	ended bool // the owner is fenced, or its node has joined as a new incarnation
 	since time.Time
 
-	former segue.Incarnation // its former mirror
+	former segue.Incarnation // the shard's former mirror
 
 	mirror   segue.Incarnation // the assigned mirror
 	renewals int               // lease renewals by that mirror
@@ -184,7 +184,7 @@ func (c *Cluster) evidenceOf(m *ownership.Member) succession.Member {
 
 	known.Lapsed = !c.leases.RenewedSince(m, c.cfg.Clock()-int64(lapsedAfter))
 	known.Crashed = c.leases.Dead(m)
-	known.Abandoned = known.Abandoned || c.leases.Evicted(m) // the eviction is recorded first
+	known.Abandoned = known.Abandoned || c.leases.Evicted(m) // an eviction is recorded before the member is abandoned
 	known.Offer, known.Heard = c.leases.reports.offer(m)
 
 	reported := c.profiles.of(m)

@@ -14,23 +14,24 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
-// declareEvery is the interval at which a node with its own [Config].FailoverAfter checks its declaration.
+// declareEvery is the interval at which a node whose [Config].FailoverAfter differs from the lease checks that its
+// announced failover time is current.
 const declareEvery = 500 * time.Millisecond
 
-// maxDeclarers limits the cluster's size for declarations. The table has room for two notes of each possible member,
-// and a node on a shared store needs both.
+// In a cluster larger than maxDeclarers, a node cannot announce its own failover time. The table has room for two notes
+// for each of [ownership.MaxMembers] members, and a node on a shared store already uses both.
 const maxDeclarers = ownership.MaxMembers / 2
 
-// stretch lengthens one of Raft's timeouts for a long FailoverAfter, by at most half. Beyond that, most elections
-// would outlast the leases, and heartbeats would be too rare for voters with [MinFailoverAfter].
+// stretch scales a Raft timeout by the ratio of FailoverAfter to Lease, limited to between 1 and 1.5. With a larger
+// factor, most elections would outlast the leases, and heartbeats would be too rare for voters with [MinFailoverAfter].
 func (c Config) stretch(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * min(max(float64(c.FailoverAfter)/float64(c.Lease), 1), 1.5))
 }
 
 // A declarer publishes this node's [Config].FailoverAfter in the note [notes.Failover].
 //
-// A leader that does not know the note waits for Config.Lease, and one of an older version can be elected at any
-// time. A node therefore never lengthens its own lease, and it shortens the lease before it says so.
+// A leader of an older version ignores the note and waits for Config.Lease, and such a leader can be elected at any
+// time. A node therefore never lengthens its own lease, and it shortens the lease before it announces a shorter wait.
 type declarer struct{ c *Cluster }
 
 // run keeps the note current until ctx is done.
@@ -59,7 +60,7 @@ func (d declarer) declare(ctx context.Context) error {
 		return fmt.Errorf("the cluster has more than %d nodes: %w", maxDeclarers, segue.ErrRefused)
 	}
 
-	// A lease must outlast an election, so it is no shorter than the setting of any voter.
+	// The lease must outlast an election, so it is at least as long as every voter's FailoverAfter.
 	if length := max(c.cfg.FailoverAfter, d.slowestVoter()); length < c.holder.Length() {
 		c.holder.Shorten(length)
 		c.cfg.Logger.InfoContext(ctx, "shortened the lease", "lease", length)
@@ -91,7 +92,8 @@ func (d declarer) slowestVoter() (longest time.Duration) {
 	return cmp.Or(longest, d.c.cfg.Lease)
 }
 
-// declaredWaits returns the silence after which each live member may be suspended, for those that have declared it.
+// declaredWaits returns, for each live member that has announced a failover time, how long it must be silent before the
+// leader may suspend it.
 func declaredWaits(t *ownership.Table) map[segue.Incarnation]time.Duration {
 	waits := map[segue.Incarnation]time.Duration{}
 

@@ -106,8 +106,8 @@ func TestNewLeaderRenewsAtOnce(t *testing.T) {
 	})
 }
 
-// A node fails over after its own setting, but no sooner than the slowest voter allows. It has stopped serving by
-// then, and the other nodes never stop.
+// A node fails over after its own FailoverAfter, but no sooner than the slowest voter allows. It has stopped serving by
+// then, and the other nodes serve throughout.
 func TestFailoverAfter(t *testing.T) {
 	t.Parallel()
 

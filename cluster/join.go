@@ -86,8 +86,8 @@ func (j *joiner) enter(ctx context.Context) error {
 	}
 }
 
-// reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. A shared
-// store reports what it holds itself.
+// reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. With a shared
+// store there is no warning, because the store reports its own contents.
 func (j *joiner) reportEmptyStart(ctx context.Context) {
 	if j.cfg.JoinListsAll && !j.promise.founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
 		j.cfg.Logger.WarnContext(ctx, "found no node of an earlier cluster; the new cluster started empty")
@@ -230,7 +230,7 @@ func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 	return errors.New("waiting for the new cluster")
 }
 
-// join asks the leader to admit this node, and waits until the local table shows the admission.
+// join asks the leader to admit this node, and waits until the local table shows it as a member.
 func (j *joiner) join(ctx context.Context) error {
 	ask, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
@@ -276,7 +276,7 @@ func (j *joiner) join(ctx context.Context) error {
 
 	select {
 	case j.admitted <- struct{}{}:
-	default: // an earlier attempt has already signaled the admission
+	default: // an earlier attempt has already signaled that the leader accepted
 	}
 
 	err = j.c.machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.id].Inc >= inc })
@@ -288,8 +288,8 @@ func (j *joiner) join(ctx context.Context) error {
 	return j.c.becomeMember(inc)
 }
 
-// leaderless adds what is known of the seeds to the error of a search for the leader, and advice once the search
-// has taken longer than an election.
+// leaderless extends the error of a failed search for the leader with the state of the seeds. Once the search has taken
+// longer than an election, it also adds advice.
 func (j *joiner) leaderless(ctx context.Context, err error) error {
 	if j.ledUntil.IsZero() {
 		j.ledUntil = time.Now()

@@ -70,8 +70,8 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 	return nil
 }
 
-// readWitnesses reads the clocks of the peers that are running when a sole voter restarts. They need not be members:
-// nodes that stop one after the other leave the cluster to the last, and wait for it when they start again.
+// readWitnesses reads the clocks of the peers that are running when a sole voter restarts. The peers need not be
+// members: when nodes stop one by one, only the last remains a member, and the others wait for it after they restart.
 func (j *joiner) readWitnesses(ctx context.Context) {
 	if !j.c.remembered.Formed() || j.witnesses.Load() != nil {
 		return

@@ -22,7 +22,7 @@ const (
 	dutyEvery   = 50 * time.Millisecond // interval between passes over the table, if nothing wakes the leader
 	dutyTimeout = 5 * time.Second       // limits one proposal of the leader
 	placeAfter  = 5 * time.Second       // how long the first placement waits for the expected number of hosts
-	shedEvery   = 10 * time.Second      // between two rounds of shedding, so that memory readings can follow
+	shedEvery   = 10 * time.Second      // interval between moves off nodes that are low on memory, so that readings can catch up
 	maxDuties   = 64                    // limits concurrent proposals for the shards of dead owners
 )
 
@@ -151,7 +151,7 @@ type work struct {
 
 	declaredAt uint64 // the table's index when the failover times were last read
 
-	shedAt     time.Time // the last round of shedding
+	shedAt     time.Time // when nodes that are low on memory were last checked
 	shedRounds int
 
 	confirmed bool // [history.Mark], the no-op that records a new leader in the log, was proposed

@@ -13,7 +13,7 @@ import (
 const (
 	leaseEvery  = 50 * time.Millisecond // longest interval between retries of a failed renewal
 	grantEvery  = 50 * time.Millisecond // window in which renewals share one confirmation of leadership
-	urgentPause = 5 * time.Millisecond  // replaces both just after an election, when calls may be waiting for a takeover
+	urgentPause = 5 * time.Millisecond  // replaces both intervals just after an election, when calls may be waiting for a takeover
 )
 
 // Leased reports whether this node may serve its shards now, by the clock in [Config]. The

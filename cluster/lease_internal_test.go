@@ -132,7 +132,7 @@ func TestExpired(t *testing.T) {
 	look := func(what string, pass time.Duration, leased, expired bool) {
 		t.Helper()
 
-		for ; pass > lease.MaxListenGap; pass -= lease.MaxListenGap { // the leader looks all the time
+		for ; pass > lease.MaxListenGap; pass -= lease.MaxListenGap { // the leader checks the leases without a gap
 			now += lease.MaxListenGap
 			l.Silence(&m, l.now())
 		}
@@ -239,7 +239,7 @@ func TestLeaseAfterSuspend(t *testing.T) {
 	}
 
 	silence := func() {
-		for range length / lease.MaxListenGap { // the leader looks all the time
+		for range length / lease.MaxListenGap { // the leader checks the leases without a gap
 			now += lease.MaxListenGap
 			l.Silence(&m, l.now())
 		}

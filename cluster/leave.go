@@ -393,7 +393,7 @@ func (c *Cluster) leavers() map[segue.NodeID]time.Time {
 }
 
 // forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
-// theirs, and their drains are not new.
+// their requests. It also records the drains in progress, so that [Cluster.gathering] does not treat them as new.
 func (c *Cluster) forgetLeavers() {
 	c.machine.View(func(t *ownership.Table) {
 		c.leaveMu.Lock()

@@ -128,7 +128,7 @@ func (c *Cluster) viewAddrs(f func(t *ownership.Table)) {
 }
 
 // resolve returns the address of a node's data port from gossip or, if the node is not live there, from the table.
-// A branch in service keeps to its own runs, although a copy of a data directory may gossip under the same ID.
+// While this node's branch is in service, resolve ignores a copy of a data directory that gossips under the same ID.
 func (c *Cluster) resolve(id segue.NodeID) (string, bool) {
 	m, ok := c.branch.incumbent(id)
 	if !ok {

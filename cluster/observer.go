@@ -98,7 +98,7 @@ type observer struct {
 	failures int            // consecutive failed pulls
 }
 
-// observe runs the observer from this node's admission until ctx is done.
+// observe runs the observer from when the leader admits this node until ctx is done.
 func (c *Cluster) observe(ctx context.Context) {
 	select {
 	case <-c.joiner.admitted:
@@ -127,8 +127,9 @@ func (c *Cluster) observe(ctx context.Context) {
 	}
 }
 
-// needed reports whether this node is outside the configuration, or may be: a server does not learn that its removal
-// was committed. Its log then ends there, so only gossip can show that the cluster has since grown to have observers.
+// needed reports whether this node is, or may be, outside Raft's configuration. A removed server does not learn that
+// its removal was committed, and receives no further entries. Only gossip can then show that the cluster has grown
+// large enough to have observers.
 func (o *observer) needed() bool {
 	if !o.c.raft.Configured(o.c.id) {
 		return !o.c.machine.Stopped()

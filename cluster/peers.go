@@ -79,7 +79,8 @@ func (*peerError) Unwrap() error { return segue.ErrFenced }
 // accepts other members of an older generation, because they are about to adopt the current one. It also accepts
 // peers of a newer generation, from which this node learns whether it is still a member.
 //
-// A peer exits if it is refused with [segue.ErrFenced]. Within a generation, a peer that has a lease never is.
+// A peer exits if it is refused with [segue.ErrFenced]. A peer of the same generation that has a lease never gets that
+// error.
 func (c *Cluster) checkPeer(proto string, peer transport.Intro) error {
 	if peer.Node == c.id && peer.Start != c.start {
 		return &peerError{fmt.Sprintf("%s and %s run on the same data directory or copies of it", peer.Name, c.cfg.Name)}

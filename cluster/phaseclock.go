@@ -16,7 +16,7 @@ type phaseClock struct {
 	changed  int64 // time of the rollout's last change, according to the table
 	wall     int64 // time of the entry from which this node measures, in Unix milliseconds
 	steady   int64 // when this node applied that entry, by the monotonic Config.Clock
-	replayed bool  // that entry is this node's Join, so its time is by the wall clock of the leader of that moment
+	replayed bool  // the entry is this node's Join, so wall comes from the clock of the leader that wrote it
 }
 
 // follow restarts the measurement if a log entry changed the rollout or, if joins is set, is this node's Join. The

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
-// predecessorStep is how much the pause between two reports of a predecessor's death grows, up to a second.
+// The pause between two reports of a predecessor's death grows by predecessorStep each time, up to a second.
 const predecessorStep = 5 * time.Millisecond
 
 // nameBody is the request of opPredecessor. It is part of the wire format.

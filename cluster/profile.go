@@ -40,7 +40,7 @@ type profileReceipt struct {
 // profiles holds the profiles that members reported to this node as their leader.
 type profiles struct {
 	sent     profileReceipt // owned by the goroutine that renews the lease
-	repeatAt time.Time      // zero unless a report has failed; owned likewise
+	repeatAt time.Time      // when to resend the profile after a failed report, or zero; owned by the same goroutine
 	unproven atomic.Bool    // see [Cluster.ReportedUnproven]
 
 	mu       sync.Mutex // guards the field below
@@ -74,7 +74,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 	if receipt != c.profiles.sent || receipt.offering {
 		err := opProfile.tell(ctx, c, leader, body)
 		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader running Segue 0.1.0 does not use profiles
-			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // it may have arrived
+			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // the report may have arrived
 
 			return err
 		}

@@ -175,8 +175,8 @@ func (c *Cluster) forceLeave(ctx context.Context, _ segue.NodeID, b *nodeBody) e
 	return nil
 }
 
-// silentPartner names a silent node that has an open handoff with m. The source of a handoff answers for the
-// processes that it has cut over without a lease, until it has been silent for fenceAfter.
+// silentPartner names a silent node that has an open handoff with m. Even without a lease, the source of a handoff
+// answers calls to the processes that it has cut over, until it has been silent for fenceAfter.
 func (l *leases) silentPartner(m *ownership.Member, length, fenceAfter time.Duration) (name string, found bool) {
 	if silent, _ := l.Silence(m, l.now()); silent >= fenceAfter || l.Dead(m) {
 		return "", false
@@ -194,7 +194,8 @@ func (l *leases) silentPartner(m *ownership.Member, length, fenceAfter time.Dura
 				partner = t.Members[s.To]
 			}
 
-			// A lease is not enough: that of a partner that was cut off with m can outlast m's.
+			// The partner must also have renewed recently, because if it was cut off together with m, its lease can
+			// outlast m's.
 			if !l.Leased(&partner, l.now()) || !l.RenewedSince(&partner, l.now()-int64(length/2)) {
 				name, found = partner.Name, true
 			}

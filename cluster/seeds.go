@@ -111,7 +111,7 @@ func (j *joiner) seeksQuorum() bool {
 		return false
 	}
 
-	if !j.c.remembered.Formed() { // Raft's state cannot tell: a new node receives the log before it has joined
+	if !j.c.remembered.Formed() { // Raft state does not prove membership: a new node receives the log before it joins
 		return j.cfg.Expect > 0 && j.mayForm() == nil && j.otherClusterExcluded()
 	}
 

@@ -41,14 +41,14 @@ func (c *Cluster) twin(req ownership.Join) error {
 	return nil
 }
 
-// twinError ends a node because its original, m, is running.
+// twinError returns the error that makes a node exit because m is running with the same data directory or a copy of it.
 func twinError(m *ownership.Member) error {
 	return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
 		"data directory: %w", m.Name, m.Addrs.Gossip, segue.ErrFenced)
 }
 
-// mayServeElsewhere reports whether a member may still serve at another address than the one from which its node asks
-// to join. A member that is cut off sends no renewals, so only the end of its lease excludes that.
+// mayServeElsewhere reports whether member m may still be serving at an address other than the one in the join request.
+// A member that is cut off sends no renewals, so only the expiry of its lease proves that it has stopped.
 func (w witness) mayServeElsewhere(m *ownership.Member, req *ownership.Join) bool {
 	c := w.c
 	if !m.Hosting || m.Suspended || m.Addrs.Gossip == req.Addrs.Gossip || c.absences.of(m).checkpointed {

@@ -137,7 +137,8 @@ func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
 		others[s.ID] = true
 	}
 
-	// A demoted voter is briefly outside the configuration. In a small one, a wrong clock would then be the majority.
+	// Include the members, because a demoted voter is briefly outside Raft's configuration. In a small configuration,
+	// one wrong clock would then be the majority.
 	for id, m := range view.Table.Members {
 		if !m.Fenced && len(view.Servers) < ownership.MaxVoters {
 			others[id] = true

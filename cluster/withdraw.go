@@ -11,7 +11,7 @@ import (
 
 const (
 	withdrawTimeout = time.Second            // bounds [Cluster.Withdraw], which delays a checkpoint
-	togetherWithin  = 500 * time.Millisecond // how far apart the signals of one stop of all nodes may be
+	togetherWithin  = 500 * time.Millisecond // drains that begin within this time may belong to a stop of the whole cluster
 )
 
 // Withdraw tells the leader that this node has stopped serving for good, and is about to save its copies. The leader
@@ -52,9 +52,9 @@ func partnered(t *ownership.Table, node segue.NodeID) bool {
 	})
 }
 
-// gathering reports whether a drain began so recently that it may be the first of a stop of all nodes. Moving its
-// shards, mirrors or vote would then only leave fewer copies. A host of another release shows that it is a deploy.
-// It runs on the leader.
+// gathering reports whether a drain began so recently that the whole cluster may be stopping. Moving the node's shards,
+// mirrors or vote would then only leave fewer copies. If hosts run different releases, the drain is taken for part of a
+// deploy. It runs on the leader.
 func (c *Cluster) gathering(t *ownership.Table) bool {
 	c.leaveMu.Lock()
 	defer c.leaveMu.Unlock()
@@ -78,10 +78,10 @@ func (c *Cluster) gathering(t *ownership.Table) bool {
 	return len(releases) == 1 && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 })
 }
 
-// drains is what a leader has seen of the draining members.
+// drains holds the draining members that the leader has seen.
 type drains struct {
 	seen  []segue.Incarnation
-	began time.Time // when the latest began
+	began time.Time // when the latest drain began
 }
 
 // observe records the members that drain, and reports whether one of them is new.

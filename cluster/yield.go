@@ -28,7 +28,7 @@ func (c *Cluster) Yielding() error {
 type yielder struct {
 	c       *Cluster
 	tracker *precedence.Tracker
-	stored  int64 // an earlier run's [yielder.usedSince]
+	stored  int64 // the result of [yielder.usedSince] that an earlier run stored
 
 	mu      sync.Mutex                   // orders the observations and verdicts
 	verdict atomic.Pointer[yieldVerdict] // nil while the cluster serves
@@ -36,7 +36,8 @@ type yielder struct {
 
 type yieldVerdict struct {
 	why error
-	// Only a node with proof of its own sets [gossip.FlagYielding], or two members would keep each other yielding.
+	// proven is set if this node itself has established that the cluster must yield. Only then does it set
+	// [gossip.FlagYielding], or two members would keep each other yielding.
 	proven bool
 }
 
@@ -54,7 +55,8 @@ func (y *yielder) usedSince() int64 {
 	return y.c.cfg.Time.Read().Wall - int64(claim.UsedFor)
 }
 
-// resume continues from the stored time in use. Only the system clock can measure the downtime.
+// resume restores how long the cluster has been in use, from the time that an earlier run stored. It uses the system
+// clock, because no other clock covers the downtime.
 func (y *yielder) resume() {
 	if id, _ := y.c.identityOfCluster(); y.stored != 0 {
 		y.tracker.Resume(y.now(), precedence.ID(id[:]), time.Duration(y.c.cfg.Time.Read().Wall-y.stored))
@@ -104,7 +106,7 @@ func formedEmpty(t *ownership.Table) bool {
 	return true
 }
 
-// claim returns this node's encoded claim, or nil.
+// claim returns this node's encoded [precedence.Claim] for gossip, or nil if it has none.
 func (y *yielder) claim() []byte {
 	y.observe()
 
@@ -121,7 +123,7 @@ func (y *yielder) claim() []byte {
 	return b
 }
 
-// hear records a peer's claim.
+// hear records a peer's [precedence.Claim] from gossip.
 func (y *yielder) hear(b []byte) {
 	var claim precedence.Claim
 	if err := wire.UnmarshalOpen(b, &claim, controlLimits()); err != nil {
@@ -135,7 +137,7 @@ func (y *yielder) hear(b []byte) {
 	y.decide()
 }
 
-// decide updates the verdict.
+// decide determines whether this cluster must refuse calls in favor of a second one, and stores the verdict.
 func (y *yielder) decide() {
 	const refusal = "this cluster formed empty, and refuses calls because a second cluster has the same name and cookie"
 
