@@ -13,7 +13,7 @@ import (
 func TestNegotiatedProtocol(t *testing.T) {
 	t.Parallel()
 
-	secured := httptest.NewTLSServer(nil) // it lends its certificate and client
+	secured := httptest.NewTLSServer(nil) // only its certificate and client are used
 	defer secured.Close()
 
 	client := secured.Client()

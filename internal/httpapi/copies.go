@@ -8,13 +8,13 @@ import (
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 )
 
-// Copies reaches the copies that nodes have retained.
+// Copies gives access to the copies of state that nodes have retained.
 type Copies interface {
-	// Copies lists them.
+	// Copies lists the retained copies.
 	Copies(ctx context.Context) admin.Copies
-	// FetchCopy writes one as [Backups].Backup writes a backup.
+	// FetchCopy writes a retained copy as a backup. It uses open as [Backups].Backup does.
 	FetchCopy(ctx context.Context, id string, open func(backupfile.Header) (*backupfile.Writer, error)) error
-	// DiscardCopy deletes one.
+	// DiscardCopy deletes a retained copy.
 	DiscardCopy(ctx context.Context, id string) (admin.Copy, error)
 }
 

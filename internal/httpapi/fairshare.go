@@ -27,12 +27,12 @@ type fairShare struct {
 
 type processShare struct {
 	requests int
-	owner    segue.NodeID // as of the first request
+	owner    segue.NodeID // the process's owner at the time of the first request
 }
 
 type ownerShare struct {
 	processes int
-	heard     time.Time // the last reply, or else the first request
+	heard     time.Time // the time of the last reply, or else of the first request
 }
 
 // enter counts a request to a process, or refuses it. Call leave when it has ended.

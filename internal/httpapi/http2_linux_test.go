@@ -27,7 +27,7 @@ func TestStreamsOverHTTP2(t *testing.T) {
 
 	const streams = 8
 
-	secured := httptest.NewUnstartedServer(nil) // it lends its certificate and client
+	secured := httptest.NewUnstartedServer(nil) // only its certificate and client are used
 	secured.EnableHTTP2 = true
 	secured.StartTLS()
 

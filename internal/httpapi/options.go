@@ -51,7 +51,7 @@ type Options struct {
 	// Backups serves the backup and restore paths of [Admin]. If it is nil, they answer as unknown paths.
 	Backups Backups
 
-	// Copies serves the paths of retained copies likewise.
+	// Copies serves the paths of retained copies in [Admin]. If it is nil, they answer as unknown paths.
 	Copies Copies
 
 	// Timeout limits the work for one request: a change in [Admin], a call in
@@ -72,7 +72,7 @@ type Options struct {
 	Memory *membudget.Pool
 	// AdmitFollower returns why [Gateway] must refuse a further watcher or follower. It may be nil.
 	AdmitFollower func() error
-	// CountFollowers is told of each change in their number. It may be nil.
+	// CountFollowers is called with each change in the number of watchers and followers. It may be nil.
 	CountFollowers func(delta float64)
 
 	// Origins lists the origins whose pages may use [Gateway]; see [ParseOrigin].

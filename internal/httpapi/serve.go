@@ -36,7 +36,7 @@ type ServeConfig struct {
 	// TLS is the listener's TLS configuration, or nil for plain HTTP.
 	TLS *tls.Config
 
-	// HTTP2 offers HTTP/2 under TLS, unless that configuration lists its own protocols.
+	// HTTP2 offers HTTP/2 under TLS, unless the TLS configuration lists its own protocols.
 	HTTP2 bool
 
 	// Grace is how long requests may go on after the end of ctx. Default
@@ -47,8 +47,8 @@ type ServeConfig struct {
 	// clients move to another node in time. It is called for every request, and may be nil.
 	Leaving func() bool
 
-	// Unavailable is called at the end of ctx, and may be nil. If it returns an error, no request can succeed any
-	// more, so their contexts end at once with that cause. Their responses are still sent.
+	// Unavailable is called when the context of [Serve] ends, and may be nil. An error means that no request can
+	// succeed any more, so the contexts of all requests end at once with that cause. Their responses are still sent.
 	Unavailable func() error
 
 	// Lobby limits the total connections of all servers that share it. Nil means no limit.
