@@ -14,15 +14,15 @@ import (
 // Saved is a checkpointed shard. See [protocol.Saved].
 type Saved = protocol.Saved
 
-// Resumed is [Driver.Restored] for a checkpoint that states no coverage.
+// Resumed is like [Driver.Restored] for a checkpoint without coverage.
 func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
 	d.Restored(shard, v, &Saved{Processes: kept})
 }
 
-// KeptCoverage returns the coverage of what [Replica.Keep] lists.
+// KeptCoverage returns the coverage of the processes that [Replica.Keep] lists.
 func KeptCoverage(r *Replica) coverage.Coverage { return protocol.KeptCoverage(r) }
 
-// Opened is like [Replica.Admitted], but allows the unaccepted losses that the Raft log has.
+// Opened is like [Replica.Admitted], but is also true if the Raft log has recorded losses that are not accepted yet.
 func Opened(r *Replica) bool { return protocol.Opened(r) }
 
 // Cut calls f for those replicas of a shard and its quarantined processes that belong in a checkpoint, under their

@@ -37,7 +37,7 @@ type resumableConn struct {
 	silence    time.Duration // idle time after which a connection counts as broken
 	frames     *wire.Reader  // splits the stream into frames
 	heard      time.Time     // when the reader last extended its deadline
-	over       chan struct{} // closed with the stream
+	over       chan struct{} // closed when the stream ends
 	offerReady chan struct{} // signals that offered was set
 	positions  bool          // the peer reads positions; see [frame.PositionVersion]
 

@@ -111,7 +111,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 		d.quarantine(s, *e)
 	case EffectAnnounce:
 		d.announce(s, e)
-	case EffectLost: // the replica keeps it for [Driver.recordLosses]
+	case EffectLost: // the replica keeps the loss until [Driver.recordLosses] proposes it
 	case EffectEnded:
 		d.ended(s, e)
 	case EffectOutOfSync:

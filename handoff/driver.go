@@ -57,7 +57,7 @@ type ShardTally struct {
 // A Loss describes the processes that a dead owner had and its successor does not.
 type Loss struct {
 	Shard ShardEpoch
-	From  Peer     // the incarnation that held or wrote them
+	From  Peer     // the incarnation that held or wrote the processes
 	Names []string // nil if unknown
 }
 

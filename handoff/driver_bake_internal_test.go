@@ -242,17 +242,17 @@ func TestMirrorIsMadeAgain(t *testing.T) {
 	})
 }
 
-// tar is a connection whose reads block while its gate is shut.
+// tar is a connection whose reads can be blocked.
 type tar struct {
 	net.Conn
 
 	gate *gate
 }
 
-// gate blocks its callers while it is shut.
+// gate blocks the reads of a [tar] while it is shut.
 type gate struct {
 	mu   sync.Mutex
-	shut chan struct{} // closed when the gate reopens
+	shut chan struct{} // closed when reads may continue
 }
 
 func (c tar) Read(b []byte) (int, error) {

@@ -107,7 +107,7 @@ func (s *scissors) arm(conn net.Conn, most int) {
 	s.armed[conn.LocalAddr().String()] = &n
 }
 
-// fragile arms the scissors for its connection after the session's handshake.
+// fragile is a connection that schedules its own cut by [scissors] after the session's handshake.
 type fragile struct {
 	*transport.Conn
 
@@ -124,7 +124,7 @@ func (f *fragile) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// overTLS is the real transport, with scissors in front of each node's port.
+// overTLS returns a network with the real transport, and a [scissors] proxy in front of each node's port.
 func overTLS(t *testing.T) (on network, cut []*scissors) {
 	t.Helper()
 

@@ -62,7 +62,7 @@ type pacer struct {
 	most   int // largest window, in bytes
 	budget time.Duration
 	// overlap makes room for a second block in any window. With a store, syncs delay the acknowledgments and keep the
-	// window at its smallest, so that source and target would work in turns.
+	// window at its smallest, so that source and target would otherwise wait for each other.
 	overlap bool
 
 	window int           // bytes that may be in flight now, 0 for a new session

@@ -91,7 +91,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 		s := d.slots[shard]
 
 		d.with(shard, func(r *Replica, _ Moment, out *Effects) {
-			if !protocol.Audit(r, out) { // an abort for that reason would end the mirror, which may have the missing process
+			if !protocol.Audit(r, out) { // a later abort for the loss would end the mirror, which may have the missing process
 				return
 			}
 

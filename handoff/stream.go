@@ -242,7 +242,7 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 	}
 }
 
-// adapt removes from frames what the peer cannot read.
+// adapt clears the fields of frames that the peer's protocol version cannot read.
 func (s *stream) adapt(l *resumableConn, list []*Frame) {
 	if s.source != nil {
 		s.source.adapt(list)

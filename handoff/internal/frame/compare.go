@@ -11,8 +11,8 @@ const CompareVersion = 9
 
 // A Comparison has the versions that the two ends of a stream hold.
 type Comparison struct {
-	Owner coverage.Versions // when it sent COMPARE; zero in a handoff
-	Copy  coverage.Versions // of the mirror or target, when it answered
+	Owner coverage.Versions // the owner's versions when it sent COMPARE; zero in a handoff
+	Copy  coverage.Versions // the mirror's or target's versions when it answered
 }
 
 // compareBody is the payload of COMPARE and COMPARED.

@@ -14,15 +14,15 @@ type admission struct {
 	shut bool
 
 	saved    *Saved           // the checkpoint for the log entry that is being applied
-	deferred coverage.Verdict // on the copy in memory, while the store is read for what that lacks
-	awaiting bool             // the load has found a loss, and ends when the log has it
+	deferred coverage.Verdict // the verdict on the copy in memory, held while the store is read for the missing processes
+	awaiting bool             // the load has found a loss, and ends only when the Raft log has recorded it
 }
 
 // Admitted reports whether this node owns the shard, has opened it, and knows of no loss in it that is unrecorded or
 // unaccepted.
 func (r *Replica) Admitted() bool { return Opened(r) && !r.view.Lossy && !r.view.Unaccepted }
 
-// Opened is like [Replica.Admitted], but allows the unaccepted losses that the log has.
+// Opened is like [Replica.Admitted], but is also true if the Raft log has recorded losses that are not accepted yet.
 func Opened(r *Replica) bool {
 	for _, p := range r.index.vacant {
 		if (p.lost && !r.view.Unaccepted) || p.broken != "" || p.work == workLoad {
@@ -33,7 +33,7 @@ func Opened(r *Replica) bool {
 	return r.owner() && r.role != Idle && !r.admission.shut && r.accounted() && !r.losses.unlisted && len(r.losses.unrecorded) == 0
 }
 
-// stated returns what the copy in memory holds and lacks.
+// stated returns the coverage of the copy in memory.
 func (r *Replica) stated() coverage.Coverage {
 	c := coverage.Coverage{
 		Keys: r.census, Lacks: slices.Concat(r.apartNames(), r.admission.deferred.Missing),
@@ -87,9 +87,10 @@ func (r *Replica) apartNames() (names []string) {
 	return names
 }
 
-// judge calls [coverage.Admit] with the local log's view.
+// judge calls [coverage.Admit] with the facts about the shard from this node's Raft log.
 func (r *Replica) judge(stated *coverage.Coverage, found coverage.Found) coverage.Verdict {
-	// The leader's count is in the log only until the heir restarts. It leaves out the marks of lost processes.
+	// A view.Known of 0 does not always prove that the former owner had no processes. The Raft log has that count only
+	// until the heir restarts, and the count omits the entries that mark processes as lost.
 	marked := r.view.Recovered && r.view.Unaccepted && !r.view.Lossy && !r.cfg.Apart
 	empty := r.view.Known == 0 && (r.admission.saved == nil || r.admission.saved.Unused) && !marked
 
@@ -124,8 +125,8 @@ func (r *Replica) admitSuccessor(former *view.View, at Moment, out *Effects) {
 	r.settleAll(at, out)
 }
 
-// admit carries out a verdict on the copy in memory, and is the only way to open the shard without a load. During a
-// load it defers to the store, which may have what the memory lacks.
+// admit applies a verdict on the copy in memory, and is the only way to open the shard without a load. During a load, the
+// verdict is deferred, because the store may have the processes that are missing from memory.
 func (r *Replica) admit(v *coverage.Verdict, holder view.Peer, out *Effects) {
 	if v.Outcome == coverage.Wait {
 		return
@@ -143,7 +144,7 @@ func (r *Replica) admit(v *coverage.Verdict, holder view.Peer, out *Effects) {
 
 		return
 	case p != nil && p.work == workLoad:
-		p.lost = len(v.Missing) > 0 // unless the store has it
+		p.lost = len(v.Missing) > 0 // the load clears this flag if the store has the process
 		r.lose(holder, v.Lost, out)
 	default:
 		r.enforce(v, holder, out)
@@ -163,7 +164,7 @@ func (r *Replica) enforce(v *coverage.Verdict, holder view.Peer, out *Effects) {
 		r.markLost(addr)
 	}
 
-	if v.Unlisted == coverage.NotReceived && r.view.Known > 0 { // the table counts all processes of the dead owner
+	if v.Unlisted == coverage.NotReceived && r.view.Known > 0 { // the loss record will count all processes of the dead owner
 		r.report(Loss{From: holder}, out)
 
 		return
@@ -172,7 +173,7 @@ func (r *Replica) enforce(v *coverage.Verdict, holder view.Peer, out *Effects) {
 	all := *v
 
 	for _, p := range r.index.vacant {
-		if p.lost && p.work != workLoad && r.view.Lossless { // a mark has outlived the node that had to report it
+		if p.lost && p.work != workLoad && r.view.Lossless { // the node that marked p as lost did not get to report it
 			all.Lost = append(slices.Clip(all.Lost), p.addr.String())
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// play takes the steps of a script. The cluster proceeds by itself up to each. A step in
-// parentheses is awaited but not taken.
+// play takes the steps of a script, and lets the cluster proceed by itself until each is possible. A step in parentheses
+// is awaited but not taken.
 func (s *site) play(t *testing.T, script string) {
 	t.Helper()
 
@@ -163,11 +163,11 @@ func TestProcessDroppedByAFetch(t *testing.T) {
 		r.Fetched(fetch, nil, at, out)
 	})
 
-	s.crash(nodeA) // before the report
+	s.crash(nodeA) // the node crashes before it has reported the loss
 	s.expect(t, false)
 }
 
-// A repair deletes the stored processes that the memory lacks, so it must not trust a memory that has dropped one.
+// A repair deletes the stored processes that are not in memory, so it must not trust a replica that has dropped one.
 func TestProcessDroppedBeforeARepair(t *testing.T) {
 	t.Parallel()
 
@@ -193,7 +193,7 @@ func TestAcceptanceOvertakesAReport(t *testing.T) {
 	s.expect(t, false)
 }
 
-// The leader counts no process in a shard that has only the marks of lost ones.
+// The leader's process count is 0 for a shard whose only entries mark lost processes. The heir must still refuse calls.
 func TestHeirWithoutTheMarksOfALoss(t *testing.T) {
 	t.Parallel()
 

@@ -2,12 +2,13 @@ package protocol
 
 import "github.com/segue-cluster/segue"
 
-// When the leader fences a dead owner, it knows only the owner's last reported process count. If that was 0, the
-// loss of processes created since would go unreported. An owner that has reported 0 therefore announces its next
-// process, and creates it only once Raft has the entry. See docs/internals/failures.md.
+// When the leader fences a dead owner, it knows only the owner's last reported process count. If that count was 0, the
+// loss of processes created since would go unreported. An owner that has reported 0 therefore announces its next process:
+// it records in the Raft log that the shard is in use, and creates the process only once that entry is applied. See
+// docs/internals/failures.md.
 
-// Report returns the process count that this node reports to the leader, including processes that are being
-// created. After it has returned 0, the next process is announced.
+// Report returns the process count that this node reports to the leader, including processes that are being created.
+// After Report has returned 0, the owner must announce the next process before creating it.
 func (r *Replica) Report() int {
 	n := r.dir.Len() + len(r.procs)
 
@@ -17,7 +18,7 @@ func (r *Replica) Report() int {
 		}
 	}
 
-	if r.announcing != 0 { // a report of 0 could follow the entry, and cancel it
+	if r.announcing != 0 { // a report of 0 could reach the leader after the announcement, and cancel it
 		return max(n, 1)
 	}
 
@@ -28,8 +29,9 @@ func (r *Replica) Report() int {
 	return n
 }
 
-// announced reports whether request c may create a process. If an announcement is needed first, it starts one and
-// queues c for [ResumeAnnounced]. That queue has the limits of one mailbox.
+// announced reports whether request c may create a process. If the process must be announced first, announced starts an
+// announcement unless one is pending, and queues c for [ResumeAnnounced]. The queue has the limits of one mailbox, and c
+// is refused if it is full.
 func (r *Replica) announced(c *call, out *Effects) bool {
 	if !r.cfg.Announces || r.inUse || !r.owner() {
 		return true
@@ -55,14 +57,15 @@ func (r *Replica) announced(c *call, out *Effects) bool {
 	return false
 }
 
-// Announced is the outcome of [EffectAnnounce]. The driver then resumes the requests that have waited for it.
+// Announced records the outcome of an [EffectAnnounce]; done is true if it succeeded. The driver then calls [ResumeAnnounced].
 func (r *Replica) Announced(turn uint64, done bool) {
 	if r.announcing == turn { // otherwise the shard has changed owners meanwhile
 		r.inUse, r.announcing = done, 0
 	}
 }
 
-// ResumeAnnounced handles the requests that were queued for an announcement, in order, once it has ended.
+// ResumeAnnounced handles the requests that were queued for an announcement, in order. It does nothing while an
+// announcement is pending.
 func ResumeAnnounced(r *Replica, at Moment, out *Effects) {
 	if r.announcing != 0 {
 		return

@@ -68,8 +68,8 @@ func (s *emptyShard) reports(want int) {
 	}
 }
 
-// A process does not begin in a shard that was reported as empty, nor does one that has ended begin again there,
-// before that was announced. Its request waits, and no report of 0 can cancel the announcement meanwhile.
+// In a shard that was reported as empty, no process is created or recreated before it has been announced. Its request
+// waits, and no report of 0 can cancel the announcement meanwhile.
 func TestFirstProcessIsAnnounced(t *testing.T) {
 	s := newEmptyShard(t)
 

@@ -9,7 +9,7 @@ import (
 // A replica counts its processes twice: by holding them, and in a census that changes only when a process is born,
 // ends, arrives or is deliberately removed. A process that vanishes in any other way leaves the two different.
 
-// setExists is the only way to change whether the process of an entry in the table exists.
+// setExists sets p.exists and updates the census. No other code may change that field while p is in r.procs.
 func (r *Replica) setExists(p *process, exists bool) {
 	changed := p.exists != exists
 	p.exists = exists
@@ -58,20 +58,20 @@ func (r *Replica) recount() (found coverage.Census) {
 	return found
 }
 
-// accounted reports, normally in constant time, whether the replica holds as many processes as it has counted. A
-// target or mirror acknowledges nothing otherwise, so that its session or mirroring ends and the owner keeps its copy.
+// accounted reports, normally in constant time, whether the replica holds as many processes as its census counts. If not,
+// a target or mirror acknowledges nothing, so that its session or mirroring ends and the owner keeps its copy.
 func (r *Replica) accounted() bool {
 	return r.census.Count <= Entries(r)-len(r.index.vacant) || r.census.Count <= r.Count()
 }
 
-// acknowledge sends a frame by which a target or mirror vouches for its copy, unless that copy lacks a process.
+// acknowledge sends a frame by which a target or mirror confirms its copy, unless that copy lacks a process.
 func (r *Replica) acknowledge(f frame.Frame, out *Effects) {
 	if !r.declines(out) {
 		r.send(f, out)
 	}
 }
 
-// declines reports whether the copy of a target or mirror lacks a process, and then has any open session aborted.
+// declines reports whether the copy of a target or mirror lacks a process. If so, it requests the abort of any open session.
 func (r *Replica) declines(out *Effects) bool {
 	if r.accounted() {
 		return false
@@ -85,7 +85,8 @@ func (r *Replica) declines(out *Effects) bool {
 	return true
 }
 
-// audit admits an owner's shard again if a process has vanished from it. It precedes every conclusion from absence.
+// audit repeats the admission of an owner's shard if a process has vanished from it. Call it before concluding from a
+// missing entry that a process does not exist.
 func (r *Replica) audit(out *Effects) {
 	if !r.owner() || r.admission.shut || r.accounted() {
 		return

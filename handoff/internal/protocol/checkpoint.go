@@ -67,8 +67,8 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 	}
 }
 
-// KeptCoverage returns the coverage of what [Replica.Keep] lists. Its keys include the ended and lost processes, and
-// exclude the passive ones.
+// KeptCoverage returns the coverage of the processes that [Replica.Keep] lists. Its Keys include the ended and lost
+// processes, and exclude the passive ones.
 func KeptCoverage(r *Replica) coverage.Coverage {
 	c := r.stated()
 	c.Mirror, c.Index = r.role == Mirroring, r.currentAt()
@@ -102,12 +102,13 @@ type Saved struct {
 	Unused    bool // the log shows that the shard has never held a process
 }
 
-// Restore is [Replica.Applied] for an entry that gives this node a shard which it has saved. That may be nil.
+// Restore is like [Replica.Applied] for a log entry that gives this node a shard from its checkpoint. The argument saved
+// may be nil.
 func Restore(r *Replica, v view.View, saved *Saved, at Moment, out *Effects) {
 	r.admission.saved = saved
 	r.Applied(v, at, out)
 
-	if r.admission.saved != nil && r.role == Owner { // it was the owner already
+	if r.admission.saved != nil && r.role == Owner { // this node already owned the shard, so Applied did not restore it
 		r.restore(at, out)
 	}
 
@@ -148,7 +149,7 @@ func (r *Replica) restore(at Moment, out *Effects) {
 			continue
 		}
 
-		if _, rightly := slices.BinarySearch(ended, k.Process.String()); !rightly { // it was saved without its state
+		if _, rightly := slices.BinarySearch(ended, k.Process.String()); !rightly { // a live process was saved without its state
 			stated.Lacks = append(stated.Lacks, k.Process.String())
 		}
 	}

@@ -16,9 +16,9 @@ import (
 // onlyAtMirror describes a loss whose process addresses are unknown.
 const onlyAtMirror = "(possibly: writes that only the mirror had)"
 
-// comparisons is what a replica has learned from comparing copies.
+// comparisons holds a replica's state for the comparison of copies.
 type comparisons struct {
-	report func(difference string) // may be nil
+	report func(difference string) // called for each mismatch; may be nil
 
 	differs      bool // mirror: its copy was found to differ from the owner's
 	avoidsBlocks bool // owner: the last target's copy differed, so the next one gets each process by itself
@@ -30,7 +30,8 @@ func OnMismatch(r *Replica, report func(difference string)) { r.compared.report 
 // SetCompareSupport records whether the target of the current session speaks [frame.CompareVersion].
 func SetCompareSupport(r *Replica, supported bool) { r.source.compares = supported }
 
-// versions sums up what the replica holds, in any mode. Only the passive processes need no scan.
+// versions sums the versions of all the replica's processes, in any mode. It scans all but the passive processes, whose
+// sums are kept up to date.
 func (r *Replica) versions() (sum coverage.Versions) {
 	for _, p := range r.procs {
 		sum.Add(p.addr, p.ver)
@@ -47,15 +48,16 @@ func (r *Replica) versions() (sum coverage.Versions) {
 	return sum
 }
 
-// Audit has an owner report any process that has vanished from its shard. It returns whether the log has all losses.
+// Audit makes an owner report any process that has vanished from its shard. It returns whether the Raft log has recorded
+// all losses that the replica knows of.
 func Audit(r *Replica, out *Effects) bool {
 	r.audit(out)
 
 	return len(r.losses.unrecorded) == 0
 }
 
-// Compare starts a comparison of an owner's copy with its mirror's. It waits until the log has the owner's losses,
-// because a mirror that ends retains its copy only for a recorded loss.
+// Compare starts a comparison of an owner's copy with its mirror's. It does nothing until the Raft log has recorded the
+// owner's losses, because a mirror that ends retains its copy only for a recorded loss.
 func Compare(r *Replica, out *Effects) {
 	// In a swap, the mirror runs turns whose results travel on another stream.
 	if !r.mirror.inSync() || (r.role != Owner && !r.session.Pair) || r.admission.shut || !Audit(r, out) {
@@ -100,7 +102,7 @@ func (r *Replica) compareFromOwner(f *frame.Frame, out *Effects) {
 	}
 
 	if !executes && c.Copy != c.Owner {
-		r.compared.differs, r.disk.covered = true, summary{} // the stored coverage has [Replica.currentAt]
+		r.compared.differs, r.disk.covered = true, summary{} // currentAt changes, so the stored coverage must be rewritten
 	}
 
 	r.send(frame.Frame{Kind: frame.KindCompared, Shard: f.Shard, Session: f.Session, Comparison: c}, out)
@@ -128,8 +130,9 @@ func (r *Replica) comparedAtCopy(f *frame.Frame, out *Effects) {
 	}
 }
 
-// judgeMirror ends a mirror that differs, so that a pairing replaces its copy. Unless that copy is merely behind, the
-// log first gets a loss, for which the mirror retains it; the host then calls [Compare] again.
+// judgeMirror ends a mirror whose copy differs from the owner's, so that a pairing replaces that copy. Unless the mirror
+// is merely behind, the owner first records a loss, which makes the mirror retain its copy. The host then calls [Compare]
+// again.
 func (r *Replica) judgeMirror(c *frame.Comparison, out *Effects) {
 	if c.Owner == c.Copy || r.mirror.lost {
 		return
@@ -164,8 +167,8 @@ func (r *Replica) judgeLearner(c *frame.Comparison, out *Effects) {
 	}
 }
 
-// judgeTarget lets a handoff commit, or aborts it. The results of all turns that the target has counted precede its
-// answer.
+// judgeTarget lets a handoff commit, or aborts it, given the versions that the target holds. The source's own versions
+// are comparable, because the target sends the results of all turns that it has counted before it sends COMPARED.
 func (r *Replica) judgeTarget(held coverage.Versions, out *Effects) {
 	r.source.comparing--
 	if r.source.comparing > 0 || r.source.local > 0 { // a process came back, and its quarantine starts another comparison

@@ -209,8 +209,9 @@ func (r *Replica) Unlocal() []segue.Address {
 	return list
 }
 
-// DeferProposal keeps a source in role Flipping until [ResumeProposal], as a late acknowledgment would. In particular
-// it does not seal the copy of a standby, whose failure would from then on cost the shard its old mirror.
+// DeferProposal keeps a source in role Flipping until [ResumeProposal], as a late acknowledgment would. In particular,
+// the source does not seal a standby's copy meanwhile. Once that copy is sealed, a failure of the standby costs the shard
+// its old mirror.
 func DeferProposal(r *Replica, id segue.SessionID) {
 	if r.session.ID == id && r.role == Flipping {
 		r.source.deferred = true

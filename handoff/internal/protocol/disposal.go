@@ -5,19 +5,20 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// precedent is what a replica remembers of the view before the present one, to judge a change of owner.
+// A precedent holds the parts of a replica's previous view that are needed to judge a change of owner.
 type precedent struct {
 	mirror      view.Peer
 	lost, index uint64
 	unaccepted  bool
 }
 
-// currentAt returns a Raft index such that the copy lacks whatever was recorded as lost by then. A mirror or target may
-// have what its owner has lost since the copy began, and one that differs may have what any unaccepted loss stands for.
+// currentAt returns a Raft index at which the copy was current: the copy has none of the state that was recorded as lost
+// by then. A mirror or target may still have state that its owner has lost since the copy began. A mirror that differs
+// from its owner may have the state of any unaccepted loss.
 func (r *Replica) currentAt() uint64 {
 	switch {
 	case r.compared.differs:
-		return max(r.view.Accepted, 1) // 0 would state nothing
+		return max(r.view.Accepted, 1) // an index of 0 would mean unknown
 	case r.role == Mirroring, r.role.target():
 		return max(r.view.Accepted, r.copiedAt)
 	}
@@ -25,13 +26,14 @@ func (r *Replica) currentAt() uint64 {
 	return r.view.Index
 }
 
-// evidence describes the replica's copy, and what the log shows of the one that takes its place.
+// evidence describes the replica's copy and, as far as the Raft log shows it, the copy that replaces it.
 func (r *Replica) evidence() disposal.Evidence {
 	v := &r.view
 	newLoss := v.Lost > r.before.lost || (v.Unaccepted && !r.before.unaccepted)
 	newLoss = newLoss || (v.Unaccepted && r.compared.differs) // this mirror may have what its owner has lost
 
-	// The owner has whatever its mirror or target has. Without a commit, only its mirror has all that the owner had.
+	// A live owner has all the state of its mirror or target. If this replica was the owner and is replaced without a
+	// commit, only its mirror has all of its state.
 	whole := !v.OwnerFenced
 	if r.role == Owner || r.role.source() {
 		whole = whole && v.Owner == r.before.mirror
@@ -43,7 +45,8 @@ func (r *Replica) evidence() disposal.Evidence {
 	}
 }
 
-// surrender precedes the drop of a shard that was not handed off. Without proof, the node saves its processes.
+// surrender is called before the replica drops a shard that was not handed off, and returns the proof that the copy may
+// be deleted. Without a valid proof, the node saves the processes.
 func (r *Replica) surrender() disposal.Proof {
 	if r.cfg.Surrender == nil {
 		return disposal.Judge(r.evidence())

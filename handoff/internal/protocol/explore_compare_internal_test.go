@@ -7,7 +7,7 @@ import (
 
 // Comparisons in the exploration: unless a mutation has damaged a copy, none may find a mismatch.
 
-// firstVersion is that of the initial processes. A comparison cannot see version 0, which the stores are seeded with.
+// firstVersion returns the version of the initial processes. Stores are seeded with version 0, which a comparison cannot see.
 func (p *plan) firstVersion() uint64 {
 	if p.compares && p.storage == ownership.StorageNone {
 		return 1
@@ -43,7 +43,7 @@ func dropsMember(p *plan) {
 	p.compares, p.requests = true, [2]int{}
 	p.mutate = func(r *Replica, e Effect, _ *Effects) {
 		p := r.procs[worldKinds[0]]
-		taken := p == nil || (p.mode == Mirror && p.stored == nil) // and not received by itself
+		taken := p == nil || (p.mode == Mirror && p.stored == nil) // the process has not also arrived outside a block
 
 		if e.Kind == EffectSend && e.Frame.Kind == frame.KindTaken && taken {
 			r.delist(worldKinds[0])

@@ -22,7 +22,7 @@ func (d *disk) coverageFor(addr segue.Address) (c coverage.Coverage) {
 	return c
 }
 
-// checkCovered is D4: after a power cut, the owner that the log names would admit what it has stored.
+// checkCovered checks invariant D4: after a power cut, the stored copy of the owner in the Raft log would pass admission.
 func (w *world) checkCovered() {
 	var (
 		log   coverage.Log

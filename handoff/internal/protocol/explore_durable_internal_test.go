@@ -37,7 +37,7 @@ func TestExploreCoverage(t *testing.T) {
 	for _, p := range durablePlans(0, [2]int{1, 0}) {
 		p.covers = true
 
-		if p.misfit { // with a request it takes seconds
+		if p.misfit { // with a request, this search takes seconds
 			p.name, p.requests = p.name+", but no request", [2]int{}
 		}
 

@@ -40,7 +40,7 @@ type disk struct {
 	chains [maxProcesses][][]byte
 
 	coverage *coverage.Coverage
-	ended    [maxProcesses]bool // of quarantined processes
+	ended    [maxProcesses]bool // the stored coverage of the quarantined process counts no process
 }
 
 func (s stores) clone() stores {

@@ -16,7 +16,7 @@ type follower struct {
 	synced bool            // it has the initial copies on which updates build, so its confirmations count
 	lost   bool            // it gets no updates, and replies wait until the log has removed it
 
-	disputed bool // its copy differs, which has been reported
+	disputed bool // the mirror's copy differs from the owner's, and the mismatch has been reported
 
 	// copies holds a standby's progress. It is nil for other followers, whose progress is in the process entries.
 	// Those have room for only one follower, which is the old mirror while a standby exists.

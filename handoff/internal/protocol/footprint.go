@@ -1,10 +1,10 @@
 package protocol
 
-// envelopeBytes is roughly what a checkpoint adds to the address, state and replies of each process.
+// envelopeBytes is the approximate overhead of a process in a checkpoint, beyond its address, state and replies.
 const envelopeBytes = 64
 
-// Footprint estimates the bytes that a replica adds to a checkpoint, in any role: all but the states that the host
-// has. Versions is the sum of the versions in memory, so it changes whenever one of those states does.
+// Footprint estimates the bytes that a replica in any role adds to a checkpoint, excluding the states that the host
+// holds. The result versions is the sum of the versions in memory, so it changes whenever one of those states does.
 func Footprint(r *Replica) (bytes, versions uint64) {
 	for addr, e := range r.dir.All(formCompacted | formPacked) {
 		size := envelopeBytes + len(addr.Kind) + len(addr.Key)

@@ -107,7 +107,7 @@ func (r *Replica) endLoad(at Moment, out *Effects) {
 	r.settleAll(at, out)
 }
 
-// reviveAll makes the processes that the store has, and returns those that lack their state.
+// reviveAll installs the loaded processes, and returns the names of those whose stored state is incomplete.
 func (r *Replica) reviveAll(l *Loaded, at Moment, out *Effects) (lost []string) {
 	for i := range l.Processes {
 		s := &l.Processes[i]
@@ -156,7 +156,7 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 	p := r.procs[addr]
 	p.listed = placeholder.listed
 
-	if len(l.Processes) == 0 && r.lossy() && r.role.source() { // a session keeps the entry, which must not pass for a new process
+	if len(l.Processes) == 0 && r.lossy() && r.role.source() { // a session keeps the entry, which must not look like a new process
 		p.lost = true
 	}
 

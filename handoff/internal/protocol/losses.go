@@ -8,18 +8,18 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// A Loss is a report that the Raft log does not have yet.
+// A Loss is a report of lost processes that the Raft log has not recorded yet.
 type Loss struct {
-	From  view.Peer // held or wrote the processes
+	From  view.Peer // the incarnation that held or wrote the processes
 	Names []string  // addresses and descriptions; nil for all processes of From
 }
 
-// losses is the part of a shard's losses that only this replica knows. While it has any, no session opens or commits,
-// nothing lost starts empty, and checkpoints and the store get them with the shard's coverage.
+// losses holds the losses of a shard that only this replica knows of. While there are any, no session opens or commits,
+// no lost process restarts empty, and checkpoints and the store record them in the shard's coverage.
 type losses struct {
 	unrecorded []Loss
 	unlisted   bool // unknown processes are missing, and the view does not say so yet
-	overtaken  bool // an acceptance has arrived during the oldest report, and may have covered it
+	overtaken  bool // an operator accepted losses while the oldest report was in flight, possibly including that one
 }
 
 func (l *losses) names() (names []string) {
@@ -42,7 +42,7 @@ func (l *losses) nameSet() (set map[string]bool) {
 	return set
 }
 
-// holdBack reports whether p must not run before the log has a loss: it is lost, or older than it was.
+// holdBack reports whether p must wait until the Raft log has recorded a loss, because p is lost or has an outdated state.
 func (l *losses) holdBack(p *process) bool {
 	return slices.ContainsFunc(l.unrecorded, func(loss Loss) bool { return p.lost || slices.Contains(loss.Names, p.addr.String()) })
 }
@@ -57,11 +57,11 @@ func InheritLosses(r, apart *Replica, out *Effects) {
 // lossy reports whether an absent process may have been lost.
 func (r *Replica) lossy() bool { return r.view.Lossy || r.losses.unlisted }
 
-// cameWithLoss reports whether the log has a loss of unknown processes that stands for the last change of owner. An
-// earlier loss does not: without a record of its own, a further one would let the former owner delete its copy.
+// cameWithLoss reports whether the Raft log has recorded a loss of unknown processes for the last change of owner. An
+// earlier loss does not count: a new loss needs its own record, or the former owner would delete its copy.
 func (r *Replica) cameWithLoss() bool { return r.view.Lossy && !r.lostEarlier }
 
-// lose reports those of the names that are not being reported already.
+// lose reports the named processes as lost, except those whose report is already pending.
 func (r *Replica) lose(holder view.Peer, names []string, out *Effects) {
 	pending := r.losses.nameSet()
 
@@ -98,9 +98,9 @@ func Unrecorded(r *Replica) (Loss, bool) {
 	return r.losses.unrecorded[0], true
 }
 
-// Recorded reports that the log has the loss that [Unrecorded] returns.
+// Recorded tells the replica that the Raft log has recorded the loss that [Unrecorded] returns.
 func Recorded(r *Replica, at Moment, out *Effects) {
-	if r.losses.overtaken { // report it again, or its refusals would have no record left to accept
+	if r.losses.overtaken { // report the loss again, or its processes would stay refused with no record left to accept
 		r.losses.overtaken = false
 
 		return
@@ -141,8 +141,8 @@ func (r *Replica) followLosses(former *view.View, at Moment, out *Effects) {
 	}
 }
 
-// acceptLosses lets the next message to a lost process create it again. An operator cannot have seen the losses that
-// are unrecorded.
+// acceptLosses lets the next message to a lost process create it again. It skips the unrecorded losses, which the
+// operator cannot have seen.
 func (r *Replica) acceptLosses(at Moment, out *Effects) {
 	unseen := r.losses.nameSet()
 	r.losses.overtaken = len(unseen) > 0
@@ -172,12 +172,12 @@ func (r *Replica) forgetLoss(p *process, out *Effects) {
 	r.markDirty(p)
 }
 
-// markLost makes an owner's entry for a process that refuses calls until its loss is accepted.
+// markLost creates an owner's entry for a lost process. The entry refuses calls until the loss is accepted.
 func (r *Replica) markLost(addr segue.Address) *process {
 	p := r.enlist(&process{addr: addr, mode: Local, lost: true})
 	r.markDirty(p)
 
-	if r.persists() && r.disk.loading == 0 { // together with any marker that says that the stored shard is complete
+	if r.persists() && r.disk.loading == 0 { // store the entry together with any marker that declares the shard complete
 		r.persistExistence(p)
 	}
 

@@ -28,8 +28,8 @@ type passivation struct {
 	timed     bool   // a passive process may have a timer
 	unchecked bool   // this mirror has a passive process that its release may reject
 
-	// A process whose reply table this mirror has lost with a damaged record. The mirror then stops confirming, so that a
-	// live owner replaces it. It must not end itself: if the owner has died, it has the only copy.
+	// forgot is a process whose reply table this mirror has lost with a damaged record. The mirror then stops confirming,
+	// so that a live owner replaces it. It must not end itself: if the owner has died, it has the only copy.
 	forgot segue.Address
 }
 
@@ -318,7 +318,7 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 		r.losePassive(p, out)
 		r.reportStored([]string{p.addr.String()}, out)
 
-		if len(list) == 0 { // a damaged record is its own mark, but a missing one would count as ended after a restart
+		if len(list) == 0 { // a damaged record still shows the loss after a restart, but a missing one would count as ended
 			r.persistExistence(p)
 		}
 

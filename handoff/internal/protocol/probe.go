@@ -5,7 +5,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
-// These functions name the ways into service for the simulation. They only read the replica.
+// The functions in this file tell the simulation by which path state enters service. They only read the replica.
 
 func probeIf(r *Replica, taken bool, way probe.Way) {
 	if taken {

@@ -172,7 +172,7 @@ func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects
 		r.start(p, at, out)
 	case !r.owner() || r.Knows(addr):
 	case r.cfg.Storage != nil:
-		r.loadProcess(addr).lost = true // unless the store has it
+		r.loadProcess(addr).lost = true // the load clears this flag if the store has the process
 	case !r.view.Lossy:
 		v := r.judge(&coverage.Coverage{Lacks: []string{addr.String()}}, coverage.Found{})
 		r.enforce(&v, FormerOwner(r), out)

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// This file has the disposal of copies, and what the search knows to be true of them.
+// This file models the disposal of copies, and tracks which copies really have the acknowledged writes.
 
 // versions has the version of each process in a copy, or 0.
 type versions [maxProcesses]uint64
@@ -74,7 +74,7 @@ func (s *site) retain(x int, copies ...keptCopy) {
 	}
 }
 
-// logged returns what the table shows of the shard's present copy.
+// logged describes the shard's current copy from the ownership table alone.
 func (s *site) logged() disposal.Successor {
 	t := s.log.Table
 	row, losses := &t.Shards[0], t.LossesOf(0)
@@ -85,7 +85,7 @@ func (s *site) logged() disposal.Successor {
 	}
 }
 
-// confirmed is logged after the owners of the shard and of the quarantined victim were asked.
+// confirmed is like [site.logged], but also asks the owners of the shard and of the quarantined victim whether they are admitted.
 func (s *site) confirmed() disposal.Successor {
 	next := s.logged()
 	if s.plan.bug == bugNoProof {
@@ -100,7 +100,7 @@ func (s *site) confirmed() disposal.Successor {
 	return next
 }
 
-// dispose follows each step. Each running node deletes the copies for which it has a proof, as early as it can.
+// dispose runs after each step. Each running node deletes the copies for which it has a proof, as early as it can.
 func (s *site) dispose() {
 	for x := range s.nodes {
 		n, d := &s.nodes[x], &s.dirs[x]
@@ -264,8 +264,9 @@ func (s *site) exists(i int, only *[]segue.NodeID) bool {
 	return false
 }
 
-// assessDamage follows a fault that destroys or gives up copies. The target of an unfinished handoff, and a mirror that
-// its owner has proposed to drop, give their copies up on the word of that owner, and so do not count.
+// assessDamage runs after a fault that destroys or gives up copies, and updates doubted and destroyed. The target of an
+// unfinished handoff, and a mirror that its owner has proposed to drop, do not count, because they delete their copies
+// when that owner says so.
 func (s *site) assessDamage() {
 	for i := range worldKinds {
 		_, holders := s.holders(i)
@@ -274,7 +275,7 @@ func (s *site) assessDamage() {
 	}
 }
 
-// damageAll follows a fault that changes a copy unnoticed.
+// damageAll runs after a fault that changes a copy unnoticed.
 func (s *site) damageAll() {
 	for i := range worldKinds {
 		s.doubted[i], s.destroyed[i] = true, true

@@ -14,11 +14,11 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// A siteDir is a data directory without its store. It follows [checkpoint.Dir], which needs real files.
+// A siteDir is a data directory without its store. It models [checkpoint.Dir], which needs real files.
 type siteDir struct {
 	files    []siteFile          // not used yet, oldest first
-	attempts []segue.Incarnation // those that have begun a restore and served nothing
-	retained []keptCopy          // also the used checkpoints
+	attempts []segue.Incarnation // the incarnations that have begun a restore and served nothing
+	retained []keptCopy          // the retained copies and the used checkpoints
 }
 
 type siteFile struct {
@@ -225,7 +225,7 @@ func (s *site) offerSaved(x int, offer *leader.Offer) {
 	}
 }
 
-// offerOwned adds a shard to an offer, which has those of the oldest incarnation.
+// offerOwned adds a shard to an offer. An offer lists only the shards of the oldest incarnation.
 func offerOwned(offer *leader.Offer, inc segue.Incarnation, id segue.ShardID) {
 	switch {
 	case offer.Inc == inc:

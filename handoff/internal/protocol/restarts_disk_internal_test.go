@@ -18,7 +18,7 @@ type siteStore struct {
 	disk
 
 	position coverage.Position
-	auditor  segue.Incarnation // the last one that completed or checked the shard
+	auditor  segue.Incarnation // the last incarnation that completed or checked the shard
 	behind   segue.Incarnation // the log has a later commit of this incarnation than the store
 }
 
@@ -188,7 +188,7 @@ func (s *site) rewind() {
 	s.disks[0].chains[1] = [][]byte{record.EncodeEntry(new(sealedAs(1, true, false)), 1, 0, nil, 0)}
 }
 
-// emptyDisk ends a node for good. A new one starts on the first such disk.
+// emptyDisk erases a node's disk, so that the node never returns. The first time, a new node joins in its place.
 func (s *site) emptyDisk(x int) {
 	s.nodes[x].gone = true
 	s.disks[x], s.dirs[x] = siteStore{}, siteDir{}

@@ -67,8 +67,8 @@ func TestExploreRestartsOfThree(t *testing.T) {
 	})
 }
 
-// exploreThree searches plans in which A owns the shard, B mirrors it and C has no part yet. Each has one fault for each
-// group of its kinds.
+// exploreThree searches plans in which A owns the shard, B mirrors it and C has no role yet. A plan has one fault for
+// each space-separated group in its kinds.
 func exploreThree(t *testing.T, plans []restartPlan) {
 	t.Helper()
 
@@ -102,7 +102,8 @@ func (p *restartPlan) run(t *testing.T) {
 	}
 }
 
-// R2 and R4 stand where admission has turned a silent loss into a needless one.
+// The search finds each earlier bug. Where admission turns the bug's silent loss into a needless recorded one, the
+// violated invariant is R2 or R4 instead of R1. See docs/internals/verification.md.
 func TestRestartSearchFindsEarlierBugs(t *testing.T) {
 	const local = ownership.StorageLocal
 

@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// table returns the table as the leader's decisions get it.
+// table returns the ownership table on which the leader decides.
 func (s *site) table() *ownership.Table {
 	if s.plan.bug != bugOwnersOnly {
 		return s.log.Table
@@ -23,8 +23,9 @@ func (s *site) table() *ownership.Table {
 	return &t
 }
 
-// evidence is that of a leader that has heard every running node. Of a node that is down, it knows only what that
-// announced at its stop, as after an election, and it counts on that node's lease until it expires.
+// evidence returns the evidence of a leader that is in contact with every running node. As after an election, the leader
+// knows of a node that is down only what the node announced when it stopped, and assumes that its lease holds until it
+// expires.
 func (s *site) evidence() *leader.Evidence {
 	ev := &leader.Evidence{Members: make(map[segue.NodeID]leader.Member, maxNodes), Shards: map[segue.ShardID]leader.Shard{}}
 
@@ -90,7 +91,7 @@ func (s *site) leaderSteps(add func(name string, do func(s *site))) (transfers b
 	return len(d.Transfers) > 0
 }
 
-// noteRestores follows each step, as a profile precedes each offer.
+// noteRestores commits the notes about restoring nodes. It runs after each step, because a real node's profile precedes its offer.
 func (s *site) noteRestores() {
 	if s.plan.storage != ownership.StorageNone || s.plan.bug == bugUnnotedRestore {
 		return
@@ -107,7 +108,7 @@ func (s *site) noteRestores() {
 	s.commit(leader.NoteRestores(s.log.Table.WithProfiles(profiles))...)
 }
 
-// tell lets the leader learn of a withdrawal.
+// tell informs the leader that a node has withdrawn.
 func (s *site) tell(x int) {
 	s.nodes[x].told = true
 
@@ -117,7 +118,8 @@ func (s *site) tell(x int) {
 	}
 }
 
-// expire ends the wait for a node. That takes longer than a renewal, which reports a withdrawal.
+// expire ends the leader's wait for a node. The leader first learns of all withdrawals, because lease renewals report
+// them sooner than the wait ends.
 func (s *site) expire(x int) {
 	for y := range s.nodes {
 		if n := &s.nodes[y]; n.withdrawn && !n.told {
@@ -164,7 +166,7 @@ func (s *site) abandon(x int) {
 	s.expire(x)
 	s.commit(s.log.Table.Abandon(nodeID(x), "forced")...)
 
-	if s.witness.Node == nodeID(x) { // even if it returns
+	if s.witness.Node == nodeID(x) { // an abandoned node is no witness, even if it returns
 		s.witness = view.Peer{}
 	}
 }

@@ -219,7 +219,7 @@ func (s *site) encodeNode(e *siteEncoder, x int) {
 	n := &s.nodes[x]
 	e.flags(n.restoring, n.stopping, n.withdrawn, n.down, n.gone, n.expired, n.abandoned)
 
-	if t := s.log.Table; t.Live(n.self.Node, n.self.Inc) { // a fence leaves no use for the leader's knowledge
+	if t := s.log.Table; t.Live(n.self.Node, n.self.Inc) { // these facts no longer matter once the node is fenced
 		e.flags(n.told, n.announced, n.reserved, len(t.Notes) > 0 && notes.Restoring.Of(n.self.Inc).Read(t).Value)
 	}
 

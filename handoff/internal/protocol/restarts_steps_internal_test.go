@@ -23,7 +23,7 @@ func (s *site) progress() (steps []siteStep) {
 	if len(s.frames) > 0 {
 		add(s.frames[0].Kind.String()+" arrives", (*site).deliver)
 
-		if s.plan.three && s.faults == s.plan.faults { // the orders that a stop can take follow the earlier faults too
+		if s.plan.three && s.faults == s.plan.faults { // after the last fault, frames arrive first, which limits the search
 			return steps
 		}
 	}
@@ -63,7 +63,7 @@ func (s *site) assignVictim(to segue.NodeID) {
 	s.commit(ownership.Unhold{Shards: []segue.ShardID{victimShard}})
 }
 
-// operatorSteps returns what an operator does, given whether the cluster can take a step by itself.
+// operatorSteps returns the steps that an operator may take. The argument stuck is true if the cluster can take no step by itself.
 func (s *site) operatorSteps(stuck bool) (steps []siteStep) {
 	t := s.log.Table
 	if len(t.Unaccepted()) > 0 && t.Shards[0].Session.ID == 0 && (stuck || !s.plan.three) {
@@ -85,8 +85,8 @@ func (s *site) operatorSteps(stuck bool) (steps []siteStep) {
 	return steps
 }
 
-// absenceSteps adds the steps of a node that is down. Each takes seconds, so with three nodes they follow whatever is
-// in flight. The absence of a bystander would change no decision.
+// absenceSteps adds the steps of a node that is down. Each takes seconds, so with three nodes they wait until no frame or
+// proposal is in flight. A bystander is never suspended or expired, because that would change no decision.
 func (s *site) absenceSteps(x int, add func(name string, do func(s *site))) {
 	n := &s.nodes[x]
 	if s.plan.three && len(s.frames)+len(s.proposals) > 0 {
@@ -172,7 +172,7 @@ func (s *site) replicaSteps(x int, add func(name string, do func(s *site))) {
 			}
 		}
 
-		if r.owner() && !r.admission.shut && !r.accounted() { // as it does for a call to an absent process
+		if r.owner() && !r.admission.shut && !r.accounted() { // a call to an absent process would cause this audit
 			add("counts its processes", func(s *site) { s.on(x, id, func(r *Replica, _ Moment, out *Effects) { r.audit(out) }) })
 		}
 	}
@@ -266,7 +266,7 @@ func (s *site) faultsOfAll(fault faultAdder) {
 	fault("o", true, "the POWER FAILS", func(s *site) {
 		proposals := s.proposals
 		each((*site).exit)(s)
-		s.proposals = proposals // no node has outlived another
+		s.proposals = proposals // all nodes fail at once, so none makes a proposal about another's exit
 
 		if s.plan.storage == ownership.StorageNone {
 			s.assessDamage()

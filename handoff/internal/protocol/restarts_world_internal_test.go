@@ -33,7 +33,7 @@ type restartPlan struct {
 	storage ownership.Storage
 	pair    bool // B becomes the mirror instead of the owner
 	misfit  bool // the victim is quarantined, and follows its shard later
-	rejects bool // it is the target that finds it unfit
+	rejects bool // the target, not the source, finds the victim unfit
 
 	// With three nodes, the first session has ended before the search begins.
 	three   bool
@@ -43,7 +43,7 @@ type restartPlan struct {
 
 	writes bool // a client writes once: with two nodes before the first fault, with three at any time
 	faults int
-	kinds  string // see site.faultsOf and site.faultsOfAll; spaces separate those of the first fault from the next
+	kinds  string // the kinds of faults, one space-separated group for each; see site.faultsOf and site.faultsOfAll
 	bug    bug
 
 	bound int // ends a search that is known to be partial; 0 requires a complete one
@@ -87,7 +87,7 @@ const (
 	bugNoProof         bug = "a copy is deleted once its shard has an owner"
 )
 
-// A site is one state of that search. It shares replicas, maps and slices with earlier states.
+// A site is one state of the search over restarts. It shares replicas, maps and slices with earlier states.
 type site struct {
 	siteFacts
 
@@ -97,7 +97,7 @@ type site struct {
 	nodes     [maxNodes]siteNode
 	disks     [maxNodes]siteStore
 	dirs      [maxNodes]siteDir
-	snapshots *[maxNodes]siteStore // from before the last write of the start
+	snapshots *[maxNodes]siteStore // the disks before the last write of site.prepare
 	links     []view.Session       // by ID, from 1
 	frames    []siteFrame
 	proposals []ownership.Command
@@ -106,12 +106,12 @@ type site struct {
 	// machine's former mirror, it follows from what the nodes really did.
 	witness view.Peer
 
-	surrendered *[]keptCopy // by the replica that handles an event
+	surrendered *[]keptCopy // the copies that a replica surrenders while it handles an event
 	violation   string
 }
 
 type siteFacts struct {
-	acked    [maxProcesses]uint64 // versions
+	acked    [maxProcesses]uint64 // the last acknowledged version of each process
 	faults   int
 	written  bool
 	followed bool // the victim was assigned to its shard's owner
@@ -134,7 +134,7 @@ type nodeFacts struct {
 
 	stopping  bool // it drains
 	withdrawn bool // it has stopped serving, and is about to save its copies
-	told      bool // the leader knows that
+	told      bool // the leader knows of the withdrawal
 
 	down      bool
 	announced bool // the leader learns of its saved copies before it fences it
@@ -334,7 +334,7 @@ func (s *site) partner(x int, id segue.SessionID) (y int, linked bool) {
 	return y, s.nodes[y].self == other && s.nodes[y].replicas[0] != nil
 }
 
-// sealedAs returns a record that consists of its codec.
+// sealedAs returns a record whose only byte is its codec.
 func sealedAs(ver uint64, exists, lost bool) record.Sealed {
 	codec := record.CodecNone
 	if lost {

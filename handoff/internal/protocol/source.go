@@ -402,7 +402,8 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 
 		r.source.local++
 
-		// A running or queued request may create the process. A lost one must stay lost if this node dies.
+		// The roster includes a process that a running or queued request may create. It also includes a lost process,
+		// which must stay lost if this node dies.
 		p.listed = p.lost || p.exists || !p.idle()
 		if p.listed {
 			names = append(names, p.addr.String())
@@ -506,7 +507,7 @@ func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Eff
 	case f.Kind == frame.KindFinal: // the target ran the request as the owner, so this node's lease and store do not matter
 		c.token = f.Token
 		r.reply(p, c, f.Reply, f.Ver, out)
-	// This node may no longer store the result, and cannot tell when the new owner has.
+	// This node is no longer allowed to store the result, and cannot tell when the new owner has stored it.
 	case r.shared() && !r.owner() && r.holds(ruleOwnerStores):
 		r.unanswered(c, out)
 	default:

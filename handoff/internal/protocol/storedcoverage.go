@@ -9,20 +9,21 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
-// A summary tells cheaply whether the stored coverage is current. A change of its lists of names resets the summary.
+// A summary is a cheap test of whether the stored coverage is current. It omits the coverage's lists of names, so code
+// that changes those lists must reset the summary.
 type summary struct {
 	written, counted bool
 	keys             coverage.Census
 }
 
-// cover adds the coverage to the writes of an event if it has changed, so that both are stored atomically. During a
-// load the stored coverage is evidence, and stays.
+// cover adds the coverage, if it has changed, to the writes of an event, so that both are stored atomically. It writes
+// nothing during a load, which is checked against the stored coverage.
 func (r *Replica) cover() {
 	if !r.persists() || !r.cfg.Storage.Covers || r.role == Idle || r.role == Forwarding || r.disk.loading != 0 {
 		return
 	}
 
-	// The store can be held to the census only while it has every process.
+	// The stored coverage includes the census only while the store has every process.
 	now := summary{written: true, counted: r.disk.complete && r.disk.movable() && len(r.disk.unstored) == 0}
 	if now.counted {
 		now.keys = r.census
@@ -69,14 +70,14 @@ func (l *Loaded) found() (found coverage.Found) {
 
 // judgeLoaded judges a shard that was read from the store. The damaged processes are already marked.
 func (r *Replica) judgeLoaded(l *Loaded, damaged []string) coverage.Verdict {
-	if r.disk.current { // the memory has everything
+	if r.disk.current { // the copy in memory has every process
 		return r.judge(&coverage.Coverage{Lost: damaged}, coverage.Found{})
 	}
 
 	stated, found := l.Coverage, l.found()
 	stated.Lost = slices.Concat(stated.Lost, damaged)
 
-	if l.Marker != MarkerComplete { // the store cannot make up for what the memory lacks
+	if l.Marker != MarkerComplete { // an incomplete store cannot supply the processes that are missing from memory
 		stated.Lacks, stated.Unlisted = slices.Concat(stated.Lacks, r.admission.deferred.Missing), r.admission.deferred.Unlisted
 	}
 

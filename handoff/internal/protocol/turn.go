@@ -315,7 +315,7 @@ func (r *Replica) list(p *process, out *Effects) {
 	}
 }
 
-// unlist takes a process that has ended off the target's roster.
+// unlist removes an ended process from the target's roster.
 func (r *Replica) unlist(p *process, out *Effects) {
 	if p.listed && !p.exists && !p.lost && r.rosters(p) {
 		p.listed = false

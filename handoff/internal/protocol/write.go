@@ -46,7 +46,7 @@ type Storage struct {
 	// Fetch starts to read passive processes. If it is nil, all processes stay in memory.
 	Fetch func(f Fetch)
 
-	// Covers is set if the store takes [WriteCoverage].
+	// Covers is set if the store supports [WriteCoverage].
 	Covers bool
 }
 
@@ -105,7 +105,7 @@ type Write struct {
 	Home  segue.ShardID // the shard whose keys are written, which differs for a quarantined process; set by the driver
 	Epoch segue.Epoch
 
-	// Position is that of the replica. An embedded store keeps it with each change of a process, and with the marker.
+	// Position is the replica's position. An embedded store saves it with each change of a process, and with the marker.
 	Position coverage.Position
 
 	Process segue.Address
@@ -119,10 +119,10 @@ type Write struct {
 	// Reload is set on the [WriteLoad] of a process that this node owns and has written, to restore it after a
 	// panic. The store is neither cleared nor checked for a rewind, and From is not set. Ver is the version before the panic.
 	Reload bool
-	// Discards is set on the [WriteDelete] of a quarantined process that has not ended, whose copy is only given up.
+	// Discards is set on a [WriteDelete] that only gives up this node's copy of a quarantined process, which has not ended.
 	Discards bool
-	// Proof permits such a delete, a [WriteClear] or a [WriteLoad] to delete the stored copy. Without it, the journal
-	// must obtain one.
+	// Proof permits a [WriteDelete] with Discards, a [WriteClear] or a [WriteLoad] to delete the stored copy. Without it,
+	// the journal must obtain one.
 	Proof disposal.Proof
 	// Removes is about how many processes a [WriteClear] deletes.
 	Removes uint32
@@ -180,6 +180,6 @@ type Loaded struct {
 	Unsynced  bool // see [WriteUnsynced]
 	Rewound   bool // the store lacks writes that it confirmed to a former owner
 
-	Coverage coverage.Coverage // as last stored; zero if a writer that keeps none may have followed
-	Skipped  []segue.Address   // the Keep of the write
+	Coverage coverage.Coverage // as last stored; zero if a node that stores no coverage may have written since
+	Skipped  []segue.Address   // the processes that the load left out, from Write.Keep
 }

@@ -150,10 +150,10 @@ func (t *ReplyCache) WithoutLog() Table {
 	return table
 }
 
-// Admission is what a table says about a request.
+// Admission is a reply table's decision on a request.
 type Admission uint8
 
-// The admissions.
+// The decisions on a request.
 const (
 	AdmitRun       Admission = iota // never seen: run it
 	AdmitDuplicate                  // the client's last one: answer it from the table
