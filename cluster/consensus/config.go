@@ -28,9 +28,9 @@ const (
 // would delay heartbeats.
 const MaxProposal = 256 << 10
 
-// Timing holds Raft's timeouts. A zero field selects its default. Nodes may differ, but a leader
-// sends a heartbeat only every fifth of its own Heartbeat at worst, which must be well within every follower's.
-// A node's --failover-after raises Heartbeat by up to half.
+// Timing holds Raft's timeouts. A zero field selects its default. Nodes may use different values, but a leader's
+// heartbeats can be a fifth of its own Heartbeat apart, which must be well within every follower's Heartbeat. A node's
+// --failover-after raises Heartbeat by up to half.
 type Timing struct {
 	// Heartbeat is how long a follower waits for the leader before it starts
 	// an election. At least 5 ms. Default [DefaultHeartbeat].

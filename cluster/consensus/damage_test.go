@@ -223,7 +223,7 @@ func TestInaccessibleSnapshotIsNoDamage(t *testing.T) {
 		must(t, errors.Join(err, consensus.RaftView(s).DeleteRange(1, 300), s.Close()))
 
 		path := filepath.Join(dir, consensus.SnapshotsDir, list[0].ID, file)
-		must(t, errors.Join(os.Remove(path), os.Symlink(file, path))) // unlike a mode, a loop also stops root
+		must(t, errors.Join(os.Remove(path), os.Symlink(file, path))) // unlike a file mode, a symlink loop also stops root
 
 		if _, err := consensus.OpenStore(dir, nil); err == nil || errors.Is(err, consensus.ErrDamaged) {
 			t.Errorf("OpenStore with an inaccessible %s = %v, want an error that is not damage", file, err)

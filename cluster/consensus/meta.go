@@ -20,8 +20,8 @@ type Identity struct {
 	// Generation of that cluster. It only grows.
 	Generation uint64
 
-	// Incarnation is the node's latest, or 0 before the first. It only increases, until
-	// [Raft.AbandonLog]. If the cluster knows a higher one, the directory is a stale copy.
+	// Incarnation is the node's latest incarnation, or 0 before the first. It only increases, until [Raft.AbandonLog]. If
+	// the cluster knows a higher one, the directory is a stale copy.
 	Incarnation segue.Incarnation
 
 	// Retired means that the node has permanently left the cluster. The store cannot be

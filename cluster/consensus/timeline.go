@@ -67,8 +67,8 @@ func (r *Raft) loadTimeline() error {
 	return nil
 }
 
-// saveTimeline keeps the stored timeline, which equals saved at first, up to date. It writes for the last time when
-// stop is closed.
+// saveTimeline writes the timeline to the store as it changes, and once more when stop is closed. The argument saved is
+// the timeline that the store already has.
 func (r *Raft) saveTimeline(saved timeline.Timeline, stop <-chan struct{}) {
 	d := r.cfg.Store.disk
 
@@ -139,7 +139,7 @@ func (r *Raft) AbandonLog() error {
 	return errors.Join(r.loadConfiguration(), r.loadTimeline())
 }
 
-// dropAbandoned carries out [Raft.AbandonLog] if that is due. It can be repeated after a crash.
+// dropAbandoned deletes the log if [Raft.AbandonLog] has marked it as abandoned. It can be repeated after a crash.
 func (s *Store) dropAbandoned() error {
 	if _, err := s.disk.Get([]byte(keyAbandoned)); err != nil {
 		return ignoreNotFound(err)

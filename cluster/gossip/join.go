@@ -76,7 +76,7 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 	met := g.table.met
 	backoff := clock.Backoff{Min: firstRetry, Max: lastRetry}
 
-	if g.cfg.SeedsListAll { // the wait for an uncached answer is long enough already
+	if g.cfg.SeedsListAll { // cap the backoff, which would add to the wait for an uncached DNS answer
 		backoff.Max = max(firstRetry, g.cfg.Timing.Reconnect)
 	}
 

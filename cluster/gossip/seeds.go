@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// cachedFor is how long a resolver may answer with the addresses of the past. It is that of Kubernetes.
+// cachedFor is how long a resolver may answer with outdated addresses. The value is the DNS cache time of Kubernetes.
 const cachedFor = 30 * time.Second
 
 // A PendingSeed is a seed that may belong to a cluster that this node has not found yet.

@@ -12,7 +12,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// hasNamesake reports whether a live member at another address has the name of r. One at the same address is a former run.
+// hasNamesake reports whether a live member at another address has the name of r. A member at the same address is an
+// earlier run of the same node.
 func (t *table) hasNamesake(r *record) bool {
 	for _, o := range t.records {
 		if o.GossipAddr != r.GossipAddr && o.Name == r.Name && o.Status.Live() {

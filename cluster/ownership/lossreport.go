@@ -26,7 +26,7 @@ func (c ReportLoss) Distinct(t *Table) ReportLoss {
 
 		if l := &t.Losses[i]; l.Accepted == 0 {
 			further := slices.DeleteFunc(slices.Clone(c.Names), func(name string) bool { return slices.Contains(l.Names, name) })
-			whole := len(l.Names) == 0 && t.Shards[l.Shard].Lost > 0 // it counts the whole shard, until a reset
+			whole := len(l.Names) == 0 && t.Shards[l.Shard].Lost > 0 // l already counts the whole shard, until a reset
 
 			if (len(further) == 0 && !c.All) || whole {
 				return c
@@ -69,7 +69,7 @@ func (c ReportLoss) Next(t *Table) (next ReportLoss, due bool) {
 	return c, !repeated && (c.All || c.Count > 0)
 }
 
-// repeats reports whether the table would take c for a retry of the report behind l.
+// repeats reports whether the table would treat c as a retry of the report that recorded l.
 func (c ReportLoss) repeats(l Loss) bool {
 	return l.Shard == c.Shard.Shard && l.Node == c.Node && l.Inc == c.Inc
 }

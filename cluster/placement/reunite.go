@@ -31,7 +31,8 @@ func Reunite(t *ownership.Table) []ownership.Command {
 			continue
 		}
 
-		// Profiles do not count here: the leader's may be older than the sender's, which makes only one attempt.
+		// The check ignores profiles. The leader's may be older than those of the node that assigned the process, which
+		// makes only one attempt.
 		if sent && s.Hold.Reason == "" && slices.Contains(Eligible(t, Any), s.Assigned) {
 			continue // still moving to the node that may be able to read it
 		}

@@ -7,10 +7,11 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Memory usage, in percent. The gaps keep shards from moving back and forth: a node that has shed shards is no
-// target, and a target declines a shard before it would have to shed it.
+// These thresholds are percentages of a node's memory limit. The gaps between them keep shards from moving back and
+// forth: a node that has shed shards does not become a target, and a target declines a shard before it would have to shed
+// it.
 const (
-	shedFrom     = 70 // for a node that also reports low memory
+	shedFrom     = 70 // a node sheds from this usage on, if it also reports low memory
 	shedToBelow  = 60
 	balanceBelow = 50
 )
@@ -19,8 +20,8 @@ const (
 const shedShare = 8
 
 // Shed returns the commands that move some shards and mirrors from each settled host that is low on memory to settled
-// hosts of its release that have room. It returns none during a rollout, or while earlier ones are still moving. The
-// caller paces and numbers the rounds. Each tries other shards, in case one fits nowhere.
+// hosts of its release that have room. It returns none during a rollout, or while earlier moves are in progress. The
+// caller paces and numbers the rounds. Each round tries different shards, in case one fits on no host.
 func Shed(t *ownership.Table, settled func(*ownership.Member) bool, round int) (cmds []ownership.Command) {
 	if _, active := t.Active(); active {
 		return nil

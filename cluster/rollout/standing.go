@@ -105,8 +105,8 @@ func drains(s *ownership.Shard) bool {
 	return s.Cause == ownership.CauseDrain || s.Cause == ownership.CauseStop
 }
 
-// ClientShare returns the percentage of the clients that belong to a rollout's target. It has none before its first
-// shard, in a stage that is limited to chosen processes, and once the rollout has turned back.
+// ClientShare returns the percentage of the clients that belong to a rollout's target. The share is 0 before the first
+// shard has moved, in a stage that is limited to chosen processes, and once the rollout has turned back.
 func ClientShare(t *ownership.Table, ro *ownership.Rollout) int {
 	if ro.Ledger.Shards == 0 || ro.Back() || ro.Phase == ownership.RolledBack || chosenFor(t, ro).exclusive {
 		return 0

@@ -252,7 +252,7 @@ func (k *planner) shrink(n, live int) Action {
 		return act(Transfer, &heirs[0], "keepers are preferred as voters")
 	}
 
-	// Likewise if the leader is the last provisional voter.
+	// The leader is also the surplus voter if it is the last provisional one.
 	established := with(surplus, func(x *nodeState) bool { return x.near && !x.provisional && !x.member.Draining })
 	if k.leader.provisional && len(established) == len(stay)-1 {
 		return act(Transfer, &established[0], "the leader's release is on trial, was rolled back or was undone")

@@ -18,7 +18,7 @@ type trust struct {
 func trustOf(t *ownership.Table) trust {
 	tr := trust{provisional: map[string]bool{}}
 	extended, onTrial := placement.ExtendedTrial(t)
-	replaced := "" // by the latest rollout that has passed its trial
+	replaced := "" // the source release of the latest rollout that has passed its trial
 
 	for i := range t.Rollouts {
 		ro := &t.Rollouts[i]
@@ -28,7 +28,7 @@ func trustOf(t *ownership.Table) trust {
 			tr.fallback = ""
 		case ro.Back() || ro.Phase == ownership.RolledBack:
 			tr.prefer(ro.From, rollout.Target(ro))
-		case ro.Undoes != 0, ro.To == replaced && !tr.provisional[ro.To]: // a return is an undo by another name
+		case ro.Undoes != 0, ro.To == replaced && !tr.provisional[ro.To]: // a rollout back to the replaced release counts as an undo
 			tr.prefer(ro.To, ro.From)
 		case ro.Phase != ownership.Completed || ro == extended:
 			tr.prefer(ro.From, rollout.Target(ro))

@@ -58,7 +58,7 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		case cmd.Type() == ownership.TypeOpen: // the new session's target may overwrite the former mirror's stored copy
 			delete(next, c.Shard)
 		case was.Session != 0 && s.Mirror.Session == 0 && !m.table.Serves(s.Owner, s.OwnerInc):
-			// A session that is open now leads to the mirror, which has stored each result before the owner got it.
+			// Any session that is still open has the mirror as its target, which stored each result before the owner got it.
 			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
 		}
 	}
@@ -73,8 +73,8 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 	m.setMirrors(next)
 }
 
-// remainingMirrors returns the former mirrors whose proof an entry has not voided. The entry may be the note that an
-// incarnation is unserved. The lock is held.
+// remainingMirrors returns the former mirrors that are still valid after a log entry. If the entry writes
+// [notes.Unserved], unserved is that note's incarnation. The lock is held.
 func (m *Machine) remainingMirrors(cmd ownership.Command, r *ownership.Result, unserved segue.Incarnation) formerMirrors {
 	resume, resumed := cmd.(ownership.Resume)
 	resumed = resumed && r.Err() == nil

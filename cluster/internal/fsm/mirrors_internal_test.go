@@ -112,7 +112,7 @@ func TestFormerMirrorOutlastsOpenHandoffs(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		log          []ownership.Command
-		kept, proven bool // by the mirror's node, and for the leader
+		kept, proven bool // the mirror's node keeps its copy; the leader may rely on that copy
 	}{
 		"during a swap":            {[]ownership.Command{swap, suspend, restart}, true, true},
 		"the swap is aborted":      {[]ownership.Command{swap, suspend, restart, resume, abortSwap, abort, suspend, note, fence}, true, true},

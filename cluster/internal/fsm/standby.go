@@ -27,9 +27,9 @@ func (m *Machine) Switching(shard segue.ShardID) bool {
 	return ok
 }
 
-// begin records the switches that a command starts, before it is applied. An owner that also leads assigns mirrors
-// for two reasons. They can be told apart, because as the leader it neither repeats an assignment nor names the
-// target of a move.
+// begin records the switches that a command starts, before it is applied. A node that is both owner and leader proposes
+// AssignMirror in either role, and only the owner's proposal starts a switch. The two can be told apart, because a leader
+// neither repeats an assignment nor names the target of a move.
 func (all mirrorSwitches) begin(t *ownership.Table, proposer uint64, cmd ownership.Command) {
 	assign, _ := cmd.(ownership.AssignMirror)
 

@@ -51,8 +51,9 @@ type restart struct {
 // NewGrantor returns a Grantor that does not lead yet.
 func NewGrantor(length time.Duration) *Grantor { return &Grantor{length: length, shortest: length} }
 
-// Declare sets the silence after which incarnations may be suspended, and keeps the map. Others get the default
-// length. A shorter time must follow the incarnation's [Holder.Shorten]. It never hastens a fence.
+// Declare sets, by incarnation, the silence after which a member may be suspended. The Grantor retains the map. Other
+// incarnations get the default lease length. Declare a shorter time only after the incarnation has called
+// [Holder.Shorten]. A declared time never makes a fence happen sooner.
 func (g *Grantor) Declare(waits map[segue.Incarnation]time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -169,8 +170,9 @@ func (g *Grantor) renewedSince(m *ownership.Member, at int64) bool {
 	return r.inc == m.Inc && r.granted && r.heard > at
 }
 
-// Restarting records that a new run of a member's node asks to join. It returns the time of the member's last
-// renewal, 0 if it holds no lease or is confirmed dead, and when that run first asked, 0 if this node does not lead.
+// Restarting records that a new run of a member's node asks to join. The result renewed is the time of the member's last
+// renewal, or 0 if it holds no lease or is confirmed dead. The result asked is when the new run first asked. Both are 0
+// if this node does not lead.
 func (g *Grantor) Restarting(m *ownership.Member, start uint64, now int64) (renewed, asked int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,7 +15,7 @@ const (
 	step        = time.Second
 )
 
-// A flaw is a deliberate misuse of the two types, which the search must notice.
+// A flaw is a deliberate misuse of a Holder or a Grantor, which the search must notice.
 type flaw string
 
 const (
@@ -181,7 +181,7 @@ var actions = []struct {
 			w.holder.Shorten(shortLease)
 		}
 	}},
-	{"the leader reads the note", func(w *world) { // one of an older version never does
+	{"the leader reads the note", func(w *world) { // a leader of an older version never takes this step
 		wait := w.holder.Length()
 		if w.flaw == declaresFirst {
 			wait = shortLease

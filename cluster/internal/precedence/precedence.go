@@ -54,8 +54,8 @@ type rival struct {
 	heard time.Duration
 	used  bool
 	older bool
-	// The fields earlier and later record that it precedes this cluster, or the reverse. They last as long as the
-	// contact.
+	// earlier is set if the rival precedes this cluster, and later if this cluster precedes the rival. Both stay set
+	// until the rival is forgotten.
 	earlier, later bool
 }
 
@@ -75,7 +75,8 @@ func New(retention time.Duration) *Tracker {
 	return &Tracker{retention: retention, rivals: map[ID]rival{}}
 }
 
-// advance ages the knowledge. The lock is held.
+// advance adds the elapsed time to the known durations of this node's claim, and forgets the rivals that have been silent
+// for the retention period. The lock is held.
 func (t *Tracker) advance(now time.Duration) {
 	now = max(now, t.at)
 
@@ -159,7 +160,7 @@ func (t *Tracker) Hear(now time.Duration, c *Claim) {
 		own.MinAge = max(own.MinAge, c.MinAge)
 		own.UsedFor = max(own.UsedFor, c.UsedFor)
 
-		if own.MaxAge == 0 { // only once, because each transfer understates it by the network's delay
+		if own.MaxAge == 0 { // adopt MaxAge only once, because each transfer understates it by the network's delay
 			own.MaxAge = c.MaxAge
 		}
 

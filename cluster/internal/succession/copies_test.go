@@ -93,7 +93,8 @@ func TestOwnerWaitsForItsFormerMirror(t *testing.T) {
 	for name, c := range map[string]struct {
 		own coverage.Standing
 
-		// Whether the shard waits for a mirror that has just restarted, one that did long ago, and one that is awaited.
+		// want says whether the shard waits for a mirror that has just restarted, one that restarted long ago, and one
+		// that is awaited.
 		want [3]bool
 	}{
 		"a checkpoint":      {own: coverage.Standing{Final: true}},

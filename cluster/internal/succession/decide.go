@@ -93,7 +93,7 @@ func (d *decider) fence(node segue.NodeID, reason string) {
 	}
 
 	if m := d.t.Members[node]; OwnerInDoubt(d.t, d.ev, node, true) {
-		if !m.Suspended { // its own mirrored shards need not wait, and neither does a node for which it is that owner
+		if !m.Suspended { // a suspension releases the shards that m owns with a mirror, and any mirror whose fence waits for m
 			d.Fences = append(d.Fences, Suspension(d.t, &m, nil)...)
 		}
 
@@ -121,7 +121,7 @@ func (d *decider) succeed(o *orphan) {
 		// Wait. The heir must hold a lease, because after a stop of all nodes the log names heirs that no longer
 		// run.
 	case new(d.ev.Members[heir]).mayHaveEnded() && (!ended || d.ownerCopy(o) != absent):
-		// Wait. After a takeover, the owner's copy could no longer be proved current.
+		// Wait. The heir may have ended too, and after a takeover the owner's copy could no longer be proved current.
 	case !ended && d.ev.Members[o.Owner].Withdrawn && len(placement.Eligible(d.t, placement.Any)) == 0:
 		// Wait. The heir is stopping too, and a takeover would end the mirror and leave one copy.
 	case d.storeHasMore(o, heir):
@@ -255,7 +255,8 @@ func newerRelease(ro *ownership.Rollout) string {
 func (d *decider) lose(o *orphan) {
 	lost := o.known.Processes
 
-	// A count of zero proves nothing if the epoch began with the return of a quarantined process: it may be older.
+	// A count of zero proves nothing if the epoch began with the return of a quarantined process, because the count may
+	// predate that return.
 	if slices.ContainsFunc(d.t.Quarantined, func(q ownership.Quarantined) bool {
 		return q.Process == "" && q.Home == o.id && q.Shard.Epoch == o.Epoch
 	}) {

@@ -75,7 +75,7 @@ type Shard struct {
 	// FormerMirror is the node that was its mirror when the owner last served, or zero.
 	FormerMirror segue.NodeID
 
-	// PartialMirror is set if a quarantined process has rejoined the shard since then.
+	// PartialMirror is set if a quarantined process has rejoined the shard since FormerMirror stopped mirroring it.
 	PartialMirror bool
 
 	// Orphaned is how long this leader has seen the owner fenced or superseded, and the former mirror unchanged.

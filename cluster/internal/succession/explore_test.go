@@ -28,7 +28,7 @@ type setup struct {
 
 	role       string // of the partner: "", "target", "pairing", "mirror" or "swap", as both a mirror and a target
 	checkpoint bool   // the owner has no store, but writes a checkpoint
-	saves      bool   // so does the partner
+	saves      bool   // the partner writes a checkpoint
 	outdated   bool   // the owner's store is restored from a snapshot
 	unused     bool
 	oldLeader  bool // fences and admits without aborting sessions first
@@ -333,7 +333,7 @@ func (w *world) hear(node segue.NodeID) {
 func (w *world) expire(node segue.NodeID) {
 	if m := w.machine(node); !m.running {
 		m.expired = true
-		m.checkpointed = w.checkpointed(node) // gossip has relayed it by then
+		m.checkpointed = w.checkpointed(node) // gossip has reported the checkpoint by the time of the expiry
 	}
 }
 

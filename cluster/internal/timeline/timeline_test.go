@@ -26,7 +26,7 @@ func (l log) with(term uint64, began int64, indexes ...uint64) log {
 	return l
 }
 
-// restored returns the log after a snapshot, or with 0 after a restart.
+// restored returns the log after the node has restored a snapshot at index. An index of 0 stands for a restart.
 func (l log) restored(index uint64) log { return log{l.Timeline, index} }
 
 func TestCompare(t *testing.T) {

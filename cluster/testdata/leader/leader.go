@@ -15,7 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// The types of package succession.
+// These aliases export the types of package succession.
 type (
 	Evidence = succession.Evidence
 	Member   = succession.Member
@@ -23,7 +23,7 @@ type (
 	Shard    = succession.Shard
 )
 
-// Its functions.
+// These variables export the functions of package succession.
 var (
 	Decide           = succession.Decide
 	Aborts           = succession.Aborts
@@ -49,7 +49,7 @@ type Log struct {
 	latest   *latest
 }
 
-// latest is the machine that has made the newest of the logs with a common beginning.
+// latest caches the state machine of the newest Log among those with a common beginning.
 type latest struct {
 	log     *Log
 	machine *fsm.Machine
