@@ -12,7 +12,8 @@ type Message interface {
 	Prompt(mark Mark)
 }
 
-// A Deletion is a message that may only end its process. If it does, it runs even when memory is exhausted.
+// A Deletion is a message whose only effect may be to end its process. If Deletes reports true, the message runs even
+// when memory is exhausted.
 type Deletion interface {
 	Deletes(mark Mark) bool
 }

@@ -29,7 +29,8 @@ func (q *Queue[T]) Enter(task T) bool {
 	return true
 }
 
-// TryEnter reports whether a task that cannot wait may start. Each running task may start one, so twice the limit applies.
+// TryEnter reports whether a task that cannot wait may start. Each running task may start one such task, so the limit for
+// TryEnter is twice [Limit].
 func (q *Queue[T]) TryEnter() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

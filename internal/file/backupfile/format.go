@@ -65,11 +65,11 @@ type Header struct {
 	Retained Retained `json:"retained,omitzero"`
 }
 
-// Retained has what a node needs to decide when a retained copy may be deleted.
+// Retained holds the facts that a node needs to decide when a retained copy may be deleted.
 type Retained struct {
 	Cluster    [16]byte        `json:"cluster"`
 	Generation uint64          `json:"generation"`
-	Index      uint64          `json:"index"` // of the Raft log when the file was written
+	Index      uint64          `json:"index"` // the index of the Raft log when the file was written
 	Shards     []RetainedShard `json:"shards"`
 	// Source and Incarnation say where the copy was, and which incarnation held it. Segue 0.5.0 omits them.
 	Source      string `json:"source,omitempty"`

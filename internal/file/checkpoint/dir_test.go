@@ -119,8 +119,8 @@ func TestInheritOnlyFromOwnersThatNeverServed(t *testing.T) {
 	}{
 		{[]segue.Incarnation{20, 10}, 20},
 		{[]segue.Incarnation{25, 20, 10}, 10},
-		{[]segue.Incarnation{20, 15, 10}, 10}, // another node
-		{[]segue.Incarnation{20, 0}, 10},      // unknown
+		{[]segue.Incarnation{20, 15, 10}, 10}, // 15 is an incarnation of another node
+		{[]segue.Incarnation{20, 0}, 10},      // 0 is an unknown owner
 	} {
 		d := open()
 		d.Inherit(0, c.owners, func(segue.ShardID, segue.Incarnation) segue.Incarnation { return 0 })
@@ -135,7 +135,7 @@ func TestInheritOnlyFromOwnersThatNeverServed(t *testing.T) {
 func TestInaccessibleCheckpointIsKept(t *testing.T) {
 	t.Parallel()
 
-	for name, create := range map[string]func(path string) error{ // unlike a mode, these also stop root
+	for name, create := range map[string]func(path string) error{ // unlike a file mode, these also stop root
 		"open fails": func(path string) error { return os.Symlink(path, path) },
 		"read fails": func(path string) error { return os.Mkdir(path, 0o700) },
 	} {

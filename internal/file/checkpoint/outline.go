@@ -74,7 +74,8 @@ func (d *Dir) LoadEarlier() error {
 	return nil
 }
 
-// unread returns the pending processes without a record by position, because Regroup may have changed their shards.
+// unread returns the pending processes whose records have not been read. The key is the position in the file, because
+// Regroup may have moved a process to another shard.
 func (f *file) unread() map[int]*Process {
 	wanted := map[int]*Process{}
 

@@ -44,7 +44,7 @@ func Regroup(saved map[segue.ShardID]Shard, shards uint32, quarantined map[segue
 	}
 }
 
-// Stated returns a copy of the shard's coverage. That of an older version states nothing.
+// Stated returns a copy of the shard's coverage, or the zero value if an older version of Segue saved the shard without one.
 func (s *Shard) Stated() coverage.Coverage { return *cmp.Or(s.Coverage, &coverage.Coverage{}) }
 
 // sole returns the name of the quarantined process that s stands for.

@@ -43,7 +43,7 @@ func (d *Dir) loadUnfinished(name string) {
 	}
 }
 
-// damage returns the error of reading u, unless that only says that an unfinished file lacks its last entries.
+// damage returns err, an error from reading u, or nil if it only means that an unfinished file lacks its last entries.
 func (u *Used) damage(err error) error {
 	if isUnfinished(u.Path) && errors.Is(err, store.ErrNotFound) {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/disposal"
 )
 
-// interrupt returns a directory as a node leaves it that is killed after it has passed some shards to the writer.
+// interrupt returns the directory of a node that was killed after it had passed some shards to the checkpoint writer.
 func interrupt(t *testing.T, writer segue.NodeID, shards segue.ShardID) string {
 	t.Helper()
 

@@ -16,29 +16,30 @@ import (
 // usedSuffix marks a checkpoint that is never restored again, because all its shards have had a later owner.
 const usedSuffix = "used"
 
-// Used describes such a checkpoint, or an unfinished one. It stays until [Dir.Delete] gets proof that it is not needed.
+// Used describes a checkpoint that is never restored, because all its shards have had a later owner or because it is
+// unfinished. The file stays until [Dir.Delete] gets proof that it is not needed.
 type Used struct {
 	Path   string
 	Inc    segue.Incarnation
-	Shards []UsedShard // those with processes
+	Shards []UsedShard // the shards that have processes
 	// Damaged is set if the file may have further shards, and has not been set aside yet.
 	Damaged bool
 }
 
 // A UsedShard is a shard of a [Used] checkpoint.
 type UsedShard struct {
-	// Process is one of its addresses. Unlike the ID of a quarantine, it always leads to the home shard.
+	// Process is the address of one of the shard's processes. Unlike the ID of a quarantine, it always leads to the home shard.
 	Process string
 	// Current is set if the shard still had no later owner when the running incarnation joined.
 	Current bool
-	// Index and Position are those of its coverage.
+	// Index and Position come from the shard's coverage.
 	Index    uint64
 	Position coverage.Position
 }
 
 func isUsed(path string) bool { return strings.HasPrefix(filepath.Base(path), fileName+"."+usedSuffix) }
 
-// settle ends the wait for the next owner of a shard.
+// settle moves a shard from the file's pending shards to its settled ones.
 func (f *file) settle(id segue.ShardID) {
 	f.settled = appendUsed(f.settled, f.pending[id], f.current[id])
 	delete(f.pending, id)

@@ -2,7 +2,7 @@ package coverage
 
 import "slices"
 
-// Log is what the Raft log says about a shard.
+// Log holds the facts about a shard that come from the Raft log.
 type Log struct {
 	Quarantined []string // its processes that have a copy and an owner of their own
 	Recovered   bool     // its last session ended with the death of the source
@@ -10,7 +10,7 @@ type Log struct {
 	Awaited     bool     // the last holder of whatever the copy lacks may return
 }
 
-// Found is what a new owner has found in a copy.
+// Found describes the processes that a new owner has found in a copy.
 type Found struct {
 	Keys Census
 	// Present lists those of the processes in [Coverage].Lacks that were found nevertheless, outside Keys.
@@ -31,7 +31,7 @@ const (
 type Verdict struct {
 	Outcome  Outcome
 	Missing  []string // processes that must refuse calls, sorted
-	Unlisted Cause    // if set, so must every absent process
+	Unlisted Cause    // if set, every absent process must refuse calls too
 	Lost     []string // further names and descriptions to record
 }
 

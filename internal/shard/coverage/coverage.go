@@ -31,18 +31,19 @@ type Coverage struct {
 	// Lost holds the names and descriptions of losses that the Raft log may not have yet.
 	Lost []string `msgpack:"x,omitempty"`
 
-	// These describe the target of a session. Rejected matters only if its source died instead of committing.
+	// Unrostered and Rejected describe the copy of a session's target. Rejected matters only if the source died instead
+	// of committing.
 	Unrostered bool     `msgpack:"r,omitempty"` // the roster has not arrived
 	Rejected   []string `msgpack:"j,omitempty"` // given back to the source, which may have changed them since
 
-	// Index is a Raft index at which the copy was current, or 0. It lacks whatever the log shows as lost by then.
+	// Index is a Raft index at which the copy was current, or 0. The copy has none of the state that was recorded as lost by then.
 	Index uint64 `msgpack:"i,omitempty"`
 
 	// Process is set if the copy is that of one quarantined process.
 	Process string `msgpack:"p,omitempty"`
 
-	// These describe the checkpoint of a node that was not simply the owner. A session after Session, the last that the
-	// node knew, shows that the shard has gone on without this copy.
+	// Mirror and Session describe the checkpoint of a mirror or of a node in a session. Session is the last session that
+	// the node knew of; a later one shows that the shard has gone on without this copy.
 	Mirror  bool            `msgpack:"m,omitempty"`
 	Session segue.SessionID `msgpack:"s,omitempty"`
 

@@ -22,11 +22,12 @@ type Copy struct {
 	Listed uint64
 }
 
-// Successor describes the copy that has taken its place.
+// Successor describes the copy that has replaced a [Copy].
 type Successor struct {
-	// Admitted is set if it is at least as new and its holder has found it complete, except for the recorded losses.
+	// Admitted is set if the successor is at least as new as the copy, and its holder has found it complete except for
+	// the recorded losses.
 	Admitted bool
-	// Durable is set if it survives a crash.
+	// Durable is set if the successor survives a crash.
 	Durable bool
 	// Lossy is set while its shard has a loss that no operator has accepted.
 	Lossy bool
@@ -36,7 +37,7 @@ type Successor struct {
 	Lost uint64
 	// Index is the Raft index of this description, or 0. A copy that states a higher one is from a lost branch of the log.
 	Index uint64
-	// Older is set while it runs a process that resumed from an older state than the copy has.
+	// Older is set while the successor runs a process that resumed from an older state than the copy has.
 	Older bool
 }
 

@@ -99,7 +99,8 @@ var (
 		Spec{Key: "resumed/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, resumptionCodec())}
 
 	// Unserved states that a suspended incarnation got no lease after its last Resume, which only let the leader abort
-	// its handoffs. Its former mirrors therefore stay valid. Only the entry counts, not the stored note.
+	// its handoffs. Its former mirrors therefore stay valid. The state machine acts on the log entry that writes this
+	// note, not on the stored value.
 	Unserved = PerIncarnation[Marker]{declare(
 		Spec{Key: "unserved/{inc}", Owner: "cluster", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("unserved"))}
 

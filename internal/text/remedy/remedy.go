@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// Terms are those of a node's deployment. The zero value stands for a node that is configured by its flags.
+// Terms selects the wording of remedies for the way in which a node is deployed. The zero value stands for a node that is
+// configured by its flags.
 type Terms struct {
 	namespace, release string
-	selector           string // of the chart's pods
+	selector           string // selects the chart's pods in a kubectl command
 }
 
 // OfChart returns the terms for a cluster that runs as the Helm release "NAMESPACE/RELEASE", or the zero value if
@@ -31,7 +32,7 @@ func (t Terms) kubectl(args string) string {
 	return fmt.Sprintf(`"kubectl -n %s %s"`, t.namespace, args)
 }
 
-// NobodyForms is for nodes that are all configured only to join.
+// NobodyForms returns the remedy for nodes that are all configured only to join.
 func (t Terms) NobodyForms() string {
 	if !t.chart() {
 		return "to create a cluster, restart three of them with --expect 3"
@@ -41,8 +42,8 @@ func (t Terms) NobodyForms() string {
 		"once it is ready, set expect=auto", t.namespace, t.release, t.kubectl("delete pods "+t.selector))
 }
 
-// TooFew is for pods of Deployments that are fewer than the number that forms a cluster. It is empty or begins with a
-// semicolon.
+// TooFew returns the remedy for Deployments with fewer pods than are needed to form a cluster. The text is empty or
+// begins with a semicolon.
 func (t Terms) TooFew(want int) string {
 	if !t.chart() {
 		return ""
@@ -51,7 +52,7 @@ func (t Terms) TooFew(want int) string {
 	return "; if there are fewer replicas, run " + t.kubectl(fmt.Sprintf("scale deployments %s --replicas=%d", t.selector, want))
 }
 
-// ExpectDiffers is for new nodes that disagree on the number that forms a cluster.
+// ExpectDiffers returns the remedy for new nodes that disagree on how many nodes form a cluster.
 func (t Terms) ExpectDiffers() string {
 	if !t.chart() {
 		return "start all nodes with the same --expect"
@@ -60,7 +61,7 @@ func (t Terms) ExpectDiffers() string {
 	return "pods read the value expect when they start, so run " + t.kubectl("delete pods "+t.selector)
 }
 
-// SilentSeed is for a seed, "host:port", that does not respond.
+// SilentSeed returns the remedy for a seed, "host:port", that does not respond.
 func (t Terms) SilentSeed(seed string) string {
 	if !t.chart() {
 		return "a cluster may already be running there; if none is, remove the address from --join or restart with --ignore-silent-seeds"
@@ -76,7 +77,7 @@ func (t Terms) SilentSeed(seed string) string {
 		t.kubectl("delete pod --force --field-selector status.podIP="+host+" "+t.selector)
 }
 
-// RefusingSeed is for a seed that exists, but where no node is listening.
+// RefusingSeed returns the remedy for a seed that exists, but where no node is listening.
 func (t Terms) RefusingSeed() string {
 	if !t.chart() {
 		return "a node may be restarting there with the cluster's state; if none is, remove the address from --join"
@@ -87,7 +88,7 @@ func (t Terms) RefusingSeed() string {
 		t.kubectl("get pods -o wide "+t.selector), t.kubectl("delete replicasets "+t.selector), t.namespace, t.release)
 }
 
-// ForeignSeed is for a seed with a different cookie.
+// ForeignSeed returns the remedy for a seed with a different cookie.
 func (t Terms) ForeignSeed() string {
 	const keep = "the cluster that holds the state may be running there; use the same cookie on both nodes, and " +
 		`change it only with "segue cookie rotate"; to form a separate cluster, `
@@ -99,7 +100,7 @@ func (t Terms) ForeignSeed() string {
 	return keep + "wait until that pod has stopped, or install the chart under another name"
 }
 
-// NoLeader is for a node that finds no leader. It is empty or begins with a semicolon.
+// NoLeader returns the remedy for a node that finds no leader. The text is empty or begins with a semicolon.
 func (t Terms) NoLeader() string {
 	if !t.chart() {
 		return ""

@@ -59,5 +59,5 @@ const (
 	DoubtfulSender   Doubt = "not in the restored backup; discard it if its sender was restored too"
 )
 
-// Begins reports whether a reason has the doubt already.
+// Begins reports whether a dead letter's reason starts with d.
 func (d Doubt) Begins(reason string) bool { return strings.HasPrefix(reason, string(d)) }

@@ -74,7 +74,7 @@ func (m *merger) objects(t reflect.Type, current raw, patch map[string]raw, at p
 	m.write("}")
 }
 
-// member omits a member whose patch is null, unless [View.Apply] needs to see it.
+// member merges one member of an object. It omits a member whose patch is null, unless [View.Apply] needs to see the null.
 func (m *merger) member(parent reflect.Type, current, patch raw, at place) {
 	if t, keepsNull := memberOf(parent, at.name); keepsNull || !patch.is('n') {
 		m.name(at.name)
