@@ -8,9 +8,9 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A Copy is state that a node has retained in its data directory, because the cluster may lack it. The node deletes
-// it once its shards prove to be complete, or their losses are accepted while it is listed. It stays while a running
-// process lacks writes that it has.
+// A Copy is state that a node has retained in its data directory, because the cluster may lack it. The node deletes the
+// copy once its shards prove to be complete, or their losses are accepted while the copy is listed. The copy stays while
+// it has writes that a running process lacks.
 type Copy struct {
 	ID      string          `json:"id"`
 	Node    string          `json:"node"`
@@ -40,8 +40,8 @@ type Copies struct {
 	Shelved     []Shelved `json:"shelved,omitempty"`
 }
 
-// Shelved counts the states that a node keeps of a major version which was rolled back without an operator. They
-// return with its next rollout. [Client.Rewrite] of the kind discards them.
+// Shelved counts the states that a node keeps from a major version that was rolled back automatically. The states return
+// with the next rollout of that version. [Client.Rewrite] of the kind discards them.
 type Shelved struct {
 	Kind      string `json:"kind"`
 	Node      string `json:"node"`

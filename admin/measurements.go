@@ -4,9 +4,9 @@ package admin
 type Measurements struct {
 	// Routes lists up to 512 HTTP routes of the service, if the rollout has an errors or latency gate.
 	Routes []RouteComparison `json:"routes,omitempty"`
-	// NotJudged lists up to 512 handlers and routes that ran too rarely for a pass of those gates to cover them.
+	// NotJudged lists up to 512 handlers and routes that ran too rarely for the errors and latency gates to judge them.
 	NotJudged []string `json:"not_judged,omitempty"`
-	// Resources is nil if a node cannot measure them.
+	// Resources is nil if a node cannot measure its resource usage.
 	Resources *ResourceComparison `json:"resources,omitempty"`
 }
 

@@ -125,7 +125,8 @@ func TestUpgradeKeepsProduction(t *testing.T) {
 	}
 }
 
-// Pods that lost the setting would stay unready beside the durable ones.
+// Changing the value production in an upgrade keeps the durability. Pods without that setting would stay unready beside
+// the durable ones.
 func TestProductionDoesNotChangeDurability(t *testing.T) {
 	for installed, want := range map[bool]string{true: "async", false: ""} {
 		in := install(must(loader.Load(chartDir)), fmt.Sprint("production=", installed))

@@ -30,7 +30,8 @@ func randomSource(file, function string) edit {
 }
 
 var edits = []edit{
-	// The seed is that of cryptotest.SetGlobalRandom. Every fourth keeps Go's order, which a uniform draw hardly ever yields.
+	// The seed comes from cryptotest.SetGlobalRandom. Every fourth seed keeps Go's usual scheduling order, which a
+	// uniform draw hardly ever yields.
 	after("testing/cryptotest/rand.go", "\ttestingCheckParallel(t)\n",
 		"runtime.StartReplay(seed, seed%4 != 0)\nt.Cleanup(runtime.StopReplay)\n"),
 	before("testing/cryptotest/rand.go", "\t\"sync\"\n", "\"runtime\"\n"),
@@ -59,7 +60,7 @@ var edits = []edit{
 	// Nodes exchange their scheduling latencies, so real ones would change the size of messages.
 	{"runtime/proc.go", "sched.timeToRun.record(gp.runnableTime)", ""},
 
-	// So would the paths of retained copies, unless all temporary names have ten digits.
+	// Temporary names always get ten digits, because the paths of retained copies would otherwise change the size of messages.
 	{"os/tempfile.go", "uint32(runtime_rand())", "uint32(runtime_rand())|1<<31"},
 
 	// Map order. Probing starts at the first group, so that the position of a pointer key does not depend on its address.

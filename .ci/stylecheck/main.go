@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// The width of lines outside tests, whose tables keep one case a line.
+// These constants limit the width of lines. Tests are exempt, because their tables keep one case a line.
 const (
 	maxColumns = 140
 	tabColumns = 4

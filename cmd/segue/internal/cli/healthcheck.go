@@ -70,7 +70,7 @@ func newHealthcheck(a *app) *cobra.Command {
 	return cmd
 }
 
-// probe returns what a health endpoint answers, and also an error if the status is not 200.
+// probe returns the response body of a health endpoint, and also an error if the status is not 200.
 func probe(ctx context.Context, ops, path string) (string, error) {
 	host, port, err := net.SplitHostPort(strings.TrimSuffix(strings.TrimPrefix(ops, "http://"), "/"))
 	if err != nil {

@@ -168,8 +168,8 @@ func (a *app) wait(ctx context.Context, c *admin.Client, conditions []condition,
 	})
 }
 
-// await polls until nothing is lacking or poll fails, and prints each change. A timeout reports the latest text,
-// which is last at first.
+// await calls poll until it reports nothing lacking or fails, and prints each change of its text. The error for a timeout
+// has the latest text, or the argument last if there is none.
 func (a *app) await(
 	ctx context.Context, interval time.Duration, last string, poll func(context.Context) (lacking string, err error),
 ) error {

@@ -16,7 +16,7 @@ const (
 	deploymentInterval    = 5 * time.Second
 	kubectlTimeout        = time.Minute // for all commands of one poll
 
-	// The number of failed polls that prove a wrong name or missing rights, unless one has succeeded.
+	// If the first firstAttempts polls all fail, the wait ends, because the name is wrong or permissions are missing.
 	firstAttempts = 3
 )
 

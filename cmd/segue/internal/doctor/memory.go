@@ -28,8 +28,8 @@ func (x *scrape) mebibytes(metric *regexp.Regexp) float64 {
 	return bytes / (1 << 20)
 }
 
-// noSpareMemory warns if the owners of shards could not absorb the loss of the largest one. It needs the memory
-// limit of each.
+// noSpareMemory warns if the nodes that own shards could not absorb the loss of the one with the highest memory limit. It
+// reports nothing unless the limits of all those nodes are known.
 func noSpareMemory(s *Survey) []Finding {
 	var (
 		used, total, most float64

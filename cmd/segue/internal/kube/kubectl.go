@@ -17,9 +17,9 @@ const pipeDelay = time.Second
 
 var listening = regexp.MustCompile(`^Forwarding from (127\.0\.0\.1:\d+) `)
 
-// Kubectl runs the program of that name.
+// Kubectl runs kubectl commands.
 type Kubectl struct {
-	Namespace string // "" for that of the current context
+	Namespace string // "" selects the namespace of the current context
 }
 
 // Output returns the standard output of a command.

@@ -14,12 +14,13 @@ import (
 type snapshot struct {
 	deployment
 
-	current  *object   // the ReplicaSet of the current template, nil until Kubernetes has acted on that
+	current  *object   // the ReplicaSet of the current template, or nil until Kubernetes has acted on the template
 	unready  []*object // its pods that are neither ready nor stopping
 	new, old int       // the numbers of its ready pods, and of other templates' pods that may be running
 }
 
-// read lists the ReplicaSets after it has read the Deployment, so that they include that of its observed generation.
+// read returns a snapshot of a Deployment. It lists the ReplicaSets after it has read the Deployment, so that the list
+// includes the ReplicaSet of the observed generation.
 func read(ctx context.Context, c Cluster, name string, now time.Time) (*snapshot, error) {
 	var (
 		s    snapshot

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// How long a container may fail to be created, since a registry's error can be brief.
+	// patience is how long the creation of a container may keep failing, since a registry's error can be brief.
 	patience = 30 * time.Second
-	// The number of exits at which a container that is down counts as crash-looping.
+	// maxCrashes is the number of exits at which a container that is down counts as crash-looping.
 	maxCrashes = 3
 	logLines   = "20"
 )
