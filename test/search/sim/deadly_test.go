@@ -235,7 +235,7 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	if c.unlucky {
 		sent, _ := c.message.(inform)
 		want[cmp.Or(sent.To, sender)]++
-		most++ // unless the cluster waits for the second node, whose turn then counts
+		most++ // the second node's turn may count instead, if the cluster waits for that node
 	}
 
 	if n := c.runs.Load(); n < 2 || n > most {

@@ -19,7 +19,7 @@ func withFailover(p *plan) *plan {
 	return p
 }
 
-// failoverOf returns the setting of a server.
+// failoverOf returns the failover time of a server.
 func (p *plan) failoverOf(name string) time.Duration {
 	return p.failover[crc32.ChecksumIEEE([]byte(name))%3]
 }

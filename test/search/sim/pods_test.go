@@ -19,7 +19,7 @@ const (
 	probePeriod    = 200 * time.Millisecond
 	restartBackoff = 2 * time.Second
 	drainTimeout   = 20 * time.Second
-	gracePeriod    = drainTimeout + 30*time.Second // as in deploy/k8s
+	gracePeriod    = drainTimeout + 30*time.Second // exceeds the drain timeout, as in deploy/helm
 )
 
 // A template is what a pod runs.

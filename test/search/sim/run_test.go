@@ -78,7 +78,7 @@ func (w *world) round(ctx context.Context, x round) {
 	faults.Wait()
 
 	for _, s := range w.servers {
-		s.start() // it may have exited because it was fenced
+		s.start() // the node may have exited because it was fenced
 	}
 
 	w.note("", "all faults are over")

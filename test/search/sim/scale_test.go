@@ -181,8 +181,8 @@ func (w *world) rest(ctx context.Context) (end uint64, err error) {
 
 		end = r.Applied
 		if end != before {
-			// In simulated time: the leader searches all nodes for voters at most every 6.4 s, and assigns shards to
-			// late joiners.
+			// This wait is in simulated time. The leader searches all nodes for voters at most every 6.4 s, and assigns shards to late
+			// joiners.
 			time.Sleep(balanceAfter + 2*time.Second)
 
 			return fmt.Errorf("the log grew from %d to %d entries", before, end)

@@ -104,7 +104,7 @@ func simulateWith(t *testing.T, p *plan, play func(w *world, ctx context.Context
 //
 //	go test -tags scenarios ./test/search/sim -run TestSimulation -v -seed 7 -length 5m
 func TestSimulation(t *testing.T) {
-	seeds := []uint64{1, 5} // seeds without disks, which are slow
+	seeds := []uint64{1, 5} // these seeds use no disks, because runs with disks are slow
 	if *seed != 0 {
 		seeds = []uint64{*seed}
 	}

@@ -71,7 +71,7 @@ func stallDisks(t *testing.T, stalled []int) {
 
 	defer sabotage.BreakDisks(func(string) error { return nil })
 
-	c.Launch(config("")) // its join needs the log
+	c.Launch(config("")) // joining requires a write to the Raft log
 	c.Advance(2 * consensus.LongStallLimit)
 
 	for _, n := range nodes {

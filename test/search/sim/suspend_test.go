@@ -68,7 +68,7 @@ func TestDeafLeader(t *testing.T) {
 	}
 }
 
-// A node that crashes after its admission, but before Raft has told it, can restart with its data directory.
+// A node that crashes after it has become a member, but before Raft has told it so, can restart with its data directory.
 func TestMemberWithoutTheLog(t *testing.T) {
 	p := draw(1, 0)
 	p.old = 3
@@ -146,7 +146,7 @@ func (w *world) alone(ctx context.Context, k kind) error {
 	})
 }
 
-// mirrored checks the failover during the bake of a rollout.
+// mirrored checks that mirrored shards fail over during the bake of a rollout.
 func (w *world) mirrored(ctx context.Context, k kind) error {
 	operator := w.servers[0].current().Admin()
 

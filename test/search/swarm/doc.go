@@ -8,7 +8,8 @@
 //   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
 //   - service returns without an operator once faults have healed and mistakes are undone.
 //
-// TestReach instead enumerates the ways into service and the conditions of a process; see "make reach".
+// TestReach instead enumerates the paths by which state enters service on a node, and takes each with a process in each
+// condition, such as quarantined or passive; see "make reach".
 //
 // The package contains only tests. "make scenarios" runs a few seeds, and "make swarm" more.
 package swarm

@@ -12,11 +12,11 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// dawdle is a turn that takes its time and changes nothing.
+// dawdle is a message whose turn lasts for the given time and changes nothing.
 type dawdle struct{ For time.Duration }
 
-// withFullStop gives a third of the seeds that can survive it a stop of all nodes as their first step, half of them
-// with a short failover time. A source of its own keeps the other steps of known seeds.
+// withFullStop makes a stop of all nodes the first step in a third of the seeds whose state can survive one. Half of those get
+// a short failover time. It has its own source of random numbers, so that known seeds keep their other steps.
 func withFullStop(p plan) plan {
 	r := rand.New(rand.NewPCG(p.seed, 1<<54))
 	if !chance(r, 33) || p.Nodes == 1 || (!p.durable() && !p.Checkpoint) {
@@ -105,12 +105,12 @@ func (w *world) everythingHasAMirror() (has bool) {
 	return has
 }
 
-// dawdle keeps an account in a turn.
+// dawdle keeps an account busy with a turn that lasts for d.
 func (w *world) dawdle(address string, d time.Duration) {
 	n := w.machines[0].run.Node.Node
 
 	go func() {
-		ctx, cancel := context.WithTimeout(w.t.Context(), 100*time.Millisecond) // so that no other node repeats it
+		ctx, cancel := context.WithTimeout(w.t.Context(), 100*time.Millisecond) // expires before another node can repeat the call
 		defer cancel()
 
 		node.Call[struct{}](ctx, n, address, dawdle{d})

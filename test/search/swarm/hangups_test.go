@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// impatient returns an attempt's context. In some seeds it may be canceled within moments, which withdraws a call
+// impatient returns the context for one attempt of a call. In some seeds it is canceled within 40 ms, which withdraws a call
 // that is queued behind a cutover or a load. A retry under the same request ID must still take effect once.
 func (w *world) impatient(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, hangUp := context.WithCancel(ctx)

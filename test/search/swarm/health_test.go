@@ -18,8 +18,8 @@ import (
 // noticeWithin is how long the status may take to notice that a process is not served.
 const noticeWithin = 15 * time.Second
 
-// causes returns the reasons of a status without refused calls and clock skew. Neither causes an outage, but
-// either would excuse one.
+// causes returns the reasons of a status, except for refused calls and clock skew. Neither causes an outage, so neither may
+// count as the explanation of one.
 func causes(s *admin.Status) []string {
 	return slices.DeleteFunc(slices.Clone(s.Reasons), func(r string) bool {
 		return strings.HasPrefix(r, "calls have been refused") || strings.HasPrefix(r, "the system clock is")

@@ -38,9 +38,9 @@ type machine struct {
 	expect  int
 	dir     string
 	disk    *memstore.Disk
-	offline atomic.Bool   // the database is unreachable from here
-	filled  atomic.Int64  // bytes of its volume
-	memory  atomic.Uint64 // percentage in use; 0 for no limit
+	offline atomic.Bool   // the machine cannot reach the database
+	filled  atomic.Int64  // the bytes in use on the machine's volume
+	memory  atomic.Uint64 // the percentage of memory in use; 0 for no limit
 	skew    atomic.Int64  // how far its wall clock is ahead, in nanoseconds
 
 	locks        memnet.Locks

@@ -28,8 +28,8 @@ func (w *world) governMemory(m *machine, cfg *node.Config) {
 	}
 }
 
-// exhaustMemory takes nodes through the governor's levels. The audit then finds the timers and messages that had
-// to wait, and no refusal may have cost a write.
+// exhaustMemory takes nodes through the governor's levels of memory pressure. The audit then checks that the delayed timers and
+// messages have run, and that no refusal has lost a write.
 func (w *world) exhaustMemory() {
 	const rounds = 3
 

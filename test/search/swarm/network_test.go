@@ -30,8 +30,8 @@ func (w *world) networkHost(m *machine) *memnet.Host {
 	return memnet.Of(w.cluster).Host(ip)
 }
 
-// rejectLink puts a firewall that sends resets between two machines. The third relays, so this alone may neither
-// end a node nor lose a write.
+// rejectLink puts a firewall that sends resets between two machines. The third machine relays their traffic, so this fault
+// alone must neither make a node exit nor lose a write.
 func (w *world) rejectLink() {
 	pair := w.victims(w.rand, 2)
 	a, b := w.networkHost(pair[0]), w.networkHost(pair[1])

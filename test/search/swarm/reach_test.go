@@ -19,7 +19,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// A column of the reach table is a condition of a process, or a fault that interrupts a way into service.
+// A column of the reach table is a condition of a process, or a fault that interrupts a way into service. The rows are the
+// ways: the paths by which state enters service on a node (see [probe.Way]).
 type column string
 
 const (
@@ -37,7 +38,7 @@ const (
 	undisturbed column = ""
 	byKill      column = "killed"
 	byStop      column = "stopped"
-	earlyFault  column = "early fault" // strikes before the way, and may prevent it or end the condition, so it is not counted
+	earlyFault  column = "early fault" // strikes before the way is taken; not counted, as it may prevent the way or end the condition
 )
 
 var (
@@ -65,8 +66,8 @@ func (c cell) impossible() string {
 	return ""
 }
 
-// A route is what a seed of TestReach stands for. The seed enumerates the way, the condition and the interruption,
-// and draws the rest.
+// A route is the scenario of one seed of TestReach. The seed's position in the cycle selects the way, the condition and the
+// interruption; the other settings are drawn at random.
 type route struct {
 	plan
 
@@ -80,7 +81,7 @@ func (r route) String() string {
 		r.seed, r.way.name, r.condition, r.interruption, r.release.storage, r.Mirrors, r.Latency)
 }
 
-// routes returns one cycle of seeds.
+// routes returns the cycle that the seeds run through: every possible combination of way, condition and interruption.
 func routes() (all []route) {
 	for _, interruption := range interruptions {
 		for _, w := range ways() {
@@ -112,7 +113,7 @@ func drawRoute(cycle []route, seed uint64) route {
 	}
 
 	if rt.way.name == probe.QuarantineEnds && (rt.condition == quarantined || rt.condition == acrossMajor) {
-		rt.Mirrors = false // the condition's second node would be the mirror, which prolongs every quarantine
+		rt.Mirrors = false // the second node that the condition adds would become the mirror, and prolong every quarantine
 	}
 
 	if rt.Passivate && !rt.durable() {
@@ -126,8 +127,8 @@ func drawRoute(cycle []route, seed uint64) route {
 	return rt
 }
 
-// TestReach takes each way into service with a process in each condition. A whole cycle, which -seeds 0 selects, must
-// fill the table.
+// TestReach takes each way into service with a process in each condition. A whole cycle of seeds, which -seeds 0 selects, must
+// reach every possible cell of the table.
 func TestReach(t *testing.T) {
 	cycle, table := routes(), reachTable{}
 
@@ -135,7 +136,7 @@ func TestReach(t *testing.T) {
 	count, stride := cmp.Or(*seedCount, uint64(len(cycle))), uint64(1)
 	if first == 0 {
 		first = 1
-		count, stride = uint64(len(cycle)), 43 // a sample
+		count, stride = uint64(len(cycle)), 43 // without a first seed, only a sample of the cycle runs
 	}
 
 	ran := 0

@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
-// enterLastingCondition brings about a condition that survives moves.
+// enterLastingCondition brings about the route's condition if that condition survives a move of the shard.
 func (x *trip) enterLastingCondition() {
 	switch x.route.condition { //nolint:exhaustive // see enterPassingCondition
 	case quarantined:
@@ -38,7 +38,8 @@ func (x *trip) enterLastingCondition() {
 	}
 }
 
-// enterPassingCondition brings about a condition that a move would end, and confirms the lasting ones.
+// enterPassingCondition brings about the route's condition if a move of the shard would end it. Otherwise it confirms that the
+// condition still holds.
 func (x *trip) enterPassingCondition() {
 	switch x.route.condition { //nolint:exhaustive // the others need nothing
 	case quarantined:
@@ -58,7 +59,8 @@ func (x *trip) enterPassingCondition() {
 	}
 }
 
-// hang blocks the subject until the way has been taken. A write without a copy would prevent every session.
+// hang blocks a handler of the subject process until the way has been taken. If the way needs a session and there is no store,
+// it blocks a query, because a blocked write to a state without a copy would prevent every session.
 func (x *trip) hang() {
 	if x.durable() || x.target == nil {
 		x.stall(subject, stallTurn{}, time.Second)
@@ -77,7 +79,7 @@ func (x *trip) awaitPassive() {
 	})
 }
 
-// rejecting returns a new release that cannot take a process.
+// rejecting returns a new release that cannot convert the state of the given process.
 func (x *trip) rejecting(address string) release {
 	r := x.successor()
 	r.version++
@@ -86,7 +88,7 @@ func (x *trip) rejecting(address string) release {
 	return r
 }
 
-// leaveBehind moves the shard to a release that rejects a process, and returns the node that keeps it.
+// leaveBehind moves the shard to a release that rejects a process, and returns the node on which that process is quarantined.
 func (x *trip) leaveBehind(address string) *machine {
 	x.move(x.rejecting(address))
 
@@ -110,7 +112,7 @@ func (x *trip) quarantine(address string) {
 	x.awaitMirror()
 }
 
-// replacesMirror reports whether the way ends a mirror first, which would also end a quarantine on the owner.
+// replacesMirror reports whether the route's way begins by ending the shard's mirror, which would also end a quarantine on the owner.
 func (x *trip) replacesMirror() bool {
 	return x.route.way.name == probe.Standby || x.route.way.name == probe.FormerMirror
 }
@@ -144,7 +146,8 @@ func (x *trip) awaitMirror() {
 	x.awaitShard("a mirror", func(o admin.Owner) bool { return o.Mirror != "" && o.Mirror == o.AssignedMirror && o.Session == 0 })
 }
 
-// loseSubject leaves a loss unaccepted: an unlisted one by a rewind of the store, or else a named one.
+// loseSubject loses the state of the subject process, and leaves the loss unaccepted. With a store, it rewinds the store, so
+// the loss record cannot name the process. Without one, it kills the owner during a move, so the record names it.
 func (x *trip) loseSubject() {
 	x.ledger.risk(subject)
 
@@ -167,25 +170,27 @@ func (x *trip) loseSubject() {
 	x.step.kills = 0
 }
 
-// crossMajor gives a process a shelved state, which stays for as long as the old node does.
+// crossMajor rolls out a major version, which shelves the old state of the process crossing. The shelved state is kept for as
+// long as the old node runs.
 func (x *trip) crossMajor() {
 	x.tell(crossing, increment{}, nil)
 
 	to := x.successor()
 	to.major = true
-	x.beginMove(x.provision(1, to)[0]) // it is not ready without the consent
+	x.beginMove(x.provision(1, to)[0]) // the node is not ready until the rollout accepts the restart
 	x.awaitPhase(x.revision, admin.Completed)
 
 	x.write(crossing)
-	x.write(crossing) // the shelved state now counts as an older one
+	x.write(crossing) // after this write, the shelved state counts as an older one
 }
 
-// stopOldMajor follows the advice of a node that has the shard, but must not serve its old states.
+// stopOldMajor stops the hosts of the old major version. Their error advises that when they own a shard after the new major
+// version was finalized.
 func (x *trip) stopOldMajor() {
 	x.stop(slices.DeleteFunc(x.hosts(), func(m *machine) bool { return m.release.major })...)
 }
 
-// moveHalf begins a move that one process keeps open.
+// moveHalf begins a move of the shard, and keeps it open by blocking a turn of the process straggler.
 func (x *trip) moveHalf() {
 	if x.holdingMove != nil {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
-// direct takes one way under the oracle of TestReach.
+// direct runs one way with one condition, under the checks of TestReach, and requires that the way is taken.
 func direct(t *testing.T, w way, condition column) {
 	t.Helper()
 
@@ -73,7 +73,7 @@ func TestExchangeQuarantinesAPassiveMisfit(t *testing.T) {
 
 			return unless(count >= len(bystanders), "%v processes are passive", count)
 		})
-		x.sleep(3 * time.Second) // the misfit was used last
+		x.sleep(3 * time.Second) // the misfit was used last, and so becomes passive last
 		x.beginMove(mirror)
 
 		if holder := x.holderOf(misfit); holder != owner {

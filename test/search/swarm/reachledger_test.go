@@ -19,18 +19,19 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// A ledger is the oracle of a trip. No loss is accepted before its audit, so no process may ever be empty.
+// A ledger records the writes of a trip and checks the replies. No loss is accepted before the audit, so a process with
+// acknowledged writes must never restart empty.
 type ledger struct {
 	mu      sync.Mutex
 	tallies map[string]expectation
 }
 
-// An expectation is what clients know about one process.
+// An expectation holds the clients' knowledge of one process.
 type expectation struct {
 	acknowledged int
 	attempts     int
 	atRisk       bool   // a fault may have destroyed its last current copy
-	damage       string // how it was seen to be lost or older
+	damage       string // describes an observed loss or outdated state; empty if there was none
 }
 
 func (l *ledger) update(address string, change func(*expectation)) {
@@ -90,7 +91,8 @@ func (x *trip) send(ctx context.Context, address string, message any, timeout ti
 	return n, err
 }
 
-// use increments or reads a process, and checks the answer. It returns an error if there was none.
+// use increments or reads a process, and checks the reply against the ledger. It returns an error if the call failed for a
+// reason other than a lost or missing process.
 func (x *trip) use(ctx context.Context, address string, writes bool) error {
 	var (
 		message     any = readAll{}
@@ -187,7 +189,8 @@ func (x *trip) keepBusy() {
 	c.repeat(ctx, rand.New(rand.NewPCG(x.plan.seed, 200)), true, func(int) { x.use(ctx, busy, true) })
 }
 
-// auditLedger requires an answer from every process, and then judges the losses.
+// auditLedger waits until every process is served or refused as lost. It then requires a loss record for each damaged process,
+// and that only processes at risk are damaged or recorded as lost.
 func (x *trip) auditLedger() {
 	x.await("every process to be served or refused as lost", func() error {
 		errs := x.readLedger()
@@ -227,7 +230,7 @@ func (x *trip) auditLedger() {
 	}
 }
 
-// covers matches a record that names the process, or cannot name all that it lost.
+// covers returns a predicate for the loss records that name the process, or that do not list all their lost processes.
 func covers(address string) func(admin.Loss) bool {
 	return func(l admin.Loss) bool {
 		return l.Count > uint64(len(l.Processes)) ||

@@ -10,14 +10,14 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// The processes of a trip. Most trips have one shard.
+// These are the addresses of the processes of a trip. Most trips have one shard, which then holds them all.
 const (
-	subject   = "tally/subject" // is put into the seed's condition
-	misfit    = "tally/misfit"  // is quarantined for a way that needs it
+	subject   = "tally/subject" // the process that is put into the route's condition
+	misfit    = "tally/misfit"  // the process that is quarantined if the way needs a quarantine
 	straggler = "tally/straggler"
-	busy      = "tally/busy" // is written throughout
+	busy      = "tally/busy" // the process that a client writes throughout the trip
 	crossing  = "round/crossing"
-	volatile  = "scratch/volatile" // gives a node with a store something to checkpoint
+	volatile  = "scratch/volatile" // a process that is not durable, so that a node with a store writes a checkpoint
 )
 
 var bystanders = []string{"tally/1", "tally/2", "tally/3", "tally/4", "tally/5", "tally/6", "tally/7"}
@@ -25,7 +25,7 @@ var bystanders = []string{"tally/1", "tally/2", "tally/3", "tally/4", "tally/5",
 type (
 	tally struct {
 		N    int
-		Mark int // the schema version to which a faulty release cannot convert it
+		Mark int // a faulty release cannot convert the tally to this schema version
 	}
 	increment struct{}
 	setMark   struct{ Version int }

@@ -30,7 +30,7 @@ const (
 
 var keeperRelease = release{version: 1, storage: noStore}
 
-// A trip is the simulation of one route. Keepers hold the votes, so that any host may fail.
+// A trip is the simulation of one route. The only voters are keepers, which host no processes, so any host may fail.
 type trip struct {
 	*world
 
@@ -40,17 +40,17 @@ type trip struct {
 	ledger  ledger
 
 	firstProtected int      // serial of the first release with the route's store and mirrors
-	target         *machine // of the session that the way needs
+	target         *machine // the target of the handoff session, if the way needs one
 	revision       segue.Revision
 	stalls         []*stall
-	holdingMove    *stall // keeps a move half done
+	holdingMove    *stall // the blocked turn that keeps a move open, or nil
 	rewind         func() // returns the database to an earlier state
 	struck         bool   // the interruption has begun
 	arrived        bool   // the route's way has been taken
 
 	nextStall atomic.Pointer[stall]
-	cutovers  atomic.Int32 // frames that moved or copied processes
-	takes     atomic.Int32 // those that did so for a block
+	cutovers  atomic.Int32 // counts the received frames that moved or copied processes
+	takes     atomic.Int32 // counts those of them that carried a block
 
 	mu       sync.Mutex
 	triggers []trigger
@@ -59,12 +59,12 @@ type trip struct {
 // A signal is an event in a node: a probe or a received frame.
 type signal struct {
 	way   probe.Way
-	node  segue.NodeID // of a probe
+	node  segue.NodeID // the node that reached the probe
 	frame handoff.FrameKind
-	at    *machine // of a frame
+	at    *machine // the machine that received the frame
 }
 
-// A trigger strikes at the first signal that matches, before any simulated time passes.
+// A trigger calls strike once, at the first signal that matches, before any simulated time passes.
 type trigger struct {
 	matches func(signal) bool
 	strike  func(signal)
@@ -120,7 +120,7 @@ func travel(t *testing.T, rt route, table reachTable) {
 
 	x.heal()
 	x.auditLedger()
-	x.kill(0, x.machines...) // cheaper than a stop
+	x.kill(0, x.machines...) // killing the nodes is cheaper than stopping them
 }
 
 func (x *trip) configure(m *machine, r *run, cfg *node.Config) {
@@ -171,7 +171,7 @@ func (x *trip) signal(s signal) {
 	})
 }
 
-// arrive counts the route's way, and interrupts it.
+// arrive records in the table that a node has taken the route's way, and then injects the route's kill or stop, if any.
 func (x *trip) arrive(s signal) {
 	x.arrived = true
 
@@ -188,7 +188,8 @@ func (x *trip) arrive(s signal) {
 	}
 }
 
-// planEarlyFault strikes hosts on the way: at some frame, or shortly before a node that fails now is fenced.
+// planEarlyFault schedules a stop or kill of hosts before the way is taken: at a random frame, during an open move, or, if the
+// way waits for fencing, shortly before the fencing timeout expires.
 func (x *trip) planEarlyFault() {
 	if x.Shards > 1 {
 		x.moveHalf()
@@ -263,7 +264,7 @@ func (x *trip) powerOff(group ...*machine) {
 	}
 }
 
-// terminate sends SIGTERM. The nodes return once all have exited, each at its own time.
+// terminate sends SIGTERM to a group of nodes. Once all have exited, each restarts after a delay of its own.
 func (x *trip) terminate(group ...*machine) {
 	group = slices.DeleteFunc(slices.Clone(group), func(m *machine) bool { return m.run == nil || m.run.stopping })
 	x.notef("stop %v", group)
@@ -281,7 +282,8 @@ func (x *trip) terminate(group ...*machine) {
 		x.after(upTo(x.rand, pick(x.rand, 100*time.Millisecond, 1500*time.Millisecond)), x.holdingMove.release)
 	}
 
-	// An early stop comes before holdMove returns. Only the hung condition blocks a turn throughout a stop.
+	// If the stop precedes the return of holdMove, holdingMove is still nil, so the straggler is released here. Only the condition
+	// hung may block a turn throughout a stop.
 	for _, s := range x.stalls {
 		if s.address == straggler && x.holdingMove == nil {
 			x.after(5*time.Second, s.release)
@@ -304,7 +306,7 @@ func (x *trip) restartWhenDown(group []*machine, deadline time.Time) {
 	}
 }
 
-// heal ends all faults. Late owners return only after every process has been asked for.
+// heal ends all faults. It first reads every process, so that the calls arrive while an owner with a late restart is still down.
 func (x *trip) heal() {
 	x.sleep(500 * time.Millisecond)
 	x.releaseStalls()
@@ -348,7 +350,7 @@ func (x *trip) operate(what string, request func(context.Context, *admin.Client)
 	})
 }
 
-// machineOf takes no simulated time.
+// machineOf returns the machine of a node, or nil if it is unknown. It takes no simulated time.
 func (x *trip) machineOf(id segue.NodeID) *machine {
 	if r := x.keepers[0].run; r != nil {
 		members, _ := r.Admin().Members(x.t.Context())
@@ -442,8 +444,9 @@ func (x *trip) move(to release) *machine {
 	return from
 }
 
-// populate starts the first host. A process is poisoned or lost only while it has no copy, so those conditions
-// begin on a release without a store and mirrors.
+// populate starts the first host and creates the processes. A process is poisoned or lost only while it has no copy, so those
+// conditions begin on a release without a store or mirrors. A loss from a shared store is the exception: it comes from a
+// rewind.
 func (x *trip) populate() {
 	if c := x.route.condition; c == poisoned || (c == lost && x.release.storage != shared) {
 		x.firstProtected, x.release.storage = math.MaxInt, noStore

@@ -14,11 +14,11 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
-// A way describes how to make a shard take one way into service.
+// A way holds the settings and the steps that make a shard enter service by one [probe.Way].
 type way struct {
 	name          probe.Way
 	stores        []storage
-	mirrors       int // percentage of the seeds
+	mirrors       int // the percentage of seeds that have mirrors
 	prepare       func(*trip)
 	provoke       func(*trip)
 	waitsForFence bool
@@ -49,10 +49,10 @@ func ways() []way {
 
 func (x *trip) addTarget() { x.target = x.addHost(x.successor()) }
 
-// addRejectingTarget adds a target that rejects the straggler, which is the last process of a half move.
+// addRejectingTarget adds a target that rejects the process straggler, which moves last when moveHalf keeps a move open.
 func (x *trip) addRejectingTarget() { x.target = x.addHost(x.rejecting(straggler)) }
 
-// addMirror gives the shard its mirror, if the seed has mirrors. A half move then goes to that node.
+// addMirror gives the shard its mirror, if the seed has mirrors. Under the condition halfMoved, that node is also the move's target.
 func (x *trip) addMirror() {
 	if !x.Mirrors {
 		return
@@ -147,7 +147,7 @@ func (x *trip) killOwner() {
 	}
 }
 
-// killDuringSwitch replaces the mirror, and kills the owner when the log has ended the old one but lacks the new one.
+// killDuringSwitch replaces the mirror, and kills the owner after the log has removed the old mirror but before it records the new one.
 func (x *trip) killDuringSwitch() {
 	owner := x.owner()
 	x.riskQuarantined(owner)
@@ -228,7 +228,7 @@ func (x *trip) stopWithoutLeader() {
 	x.after(80*time.Millisecond+upTo(x.rand, 80*time.Millisecond), func() { x.start(without(x.hosts(), owner)...) })
 }
 
-// restartHosts restarts all hosts. Meanwhile a shared store may go back in time.
+// restartHosts restarts all hosts. In some seeds, a shared store is rewound while they are down.
 func (x *trip) restartHosts() {
 	switch {
 	case !x.durable(), x.holdingMove == nil && chance(x.rand, 25):
@@ -242,13 +242,14 @@ func (x *trip) restartHosts() {
 	}
 }
 
-// writeAfterBackup writes to a process, and returns a function that makes the database forget that.
+// writeAfterBackup backs up the database and then writes to a process. It returns a function that restores the backup, and so
+// loses the write.
 func (x *trip) writeAfterBackup(address string) (rewind func()) {
 	x.clients.pauses.Add(1)
 	x.sleep(time.Second)
 
 	for _, p := range x.quarantines() {
-		x.ledger.risk(p.Process) // a successor cannot tell whether the missing writes were to it
+		x.ledger.risk(p.Process) // the next owner cannot tell whether the missing writes were to this process
 	}
 
 	restore := x.database.Backup()
@@ -274,7 +275,7 @@ func (x *trip) returnMirrorFirst() {
 	x.crash(time.Second, others...)
 }
 
-// endQuarantine ends the mirror that rejects the misfit, or else repairs the process.
+// endQuarantine ends the quarantine of the process misfit: it stops the mirror that rejects the process, or else repairs and retries it.
 func (x *trip) endQuarantine() {
 	if shard := x.shard(); x.holderOf(misfit) == x.named(shard.Owner) && x.holdingMove == nil {
 		if x.route.interruption == earlyFault {

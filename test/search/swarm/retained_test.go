@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// withRetainedCopy makes a fenced node's rescue the first step of a third of the seeds that allow it.
+// withRetainedCopy makes rescueFenced the first step in a third of the seeds that have three nodes and no store.
 func withRetainedCopy(p plan) plan {
 	if p.seed%3 == 2 && p.Nodes == 3 && !p.durable() {
 		p.steps = slices.Insert(p.steps, 0, step{action: action{name: "retained copy", run: (*world).rescueFenced}})
@@ -22,8 +22,8 @@ func withRetainedCopy(p plan) plan {
 	return p
 }
 
-// rescueFenced has a node fenced under load, and restores its copy. No acknowledged entry may be missing then,
-// whatever losses were recorded, and the copy must disappear once they are accepted.
+// rescueFenced gets a node fenced under load, and restores its retained copy. After that, no acknowledged entry may be missing,
+// even if losses were recorded. The copy must be deleted once the losses are accepted.
 func (w *world) rescueFenced() {
 	var probes []string
 

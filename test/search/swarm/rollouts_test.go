@@ -121,7 +121,7 @@ func (w *world) startUndo(revision segue.Revision) segue.Revision {
 
 // roll takes a rollout to its end, and reports whether the release has the shards afterwards.
 func (w *world) roll(to release, end ending) bool {
-	bake := chance(w.rand, 60) || (to.major && end != finish) // finalization rules out its undo
+	bake := chance(w.rand, 60) || (to.major && end != finish) // a major version cannot be undone once it is finalized
 	if bake && end == finish && !to.major && to.serial%2 == 1 {
 		return w.rollIntoExtendedTrial(to)
 	}

@@ -24,7 +24,7 @@ type ringAlarm struct{ Due time.Time }
 func withClockSkew(p plan) plan {
 	a := action{name: "clock skew", run: (*world).skewClock, applies: func(s setup) bool { return s.Nodes == 3 }}
 
-	for _, remainder := range []uint64{1, 10, 18} { // it applies to few seeds
+	for _, remainder := range []uint64{1, 10, 18} { // three remainders, because few seeds meet the action's condition
 		if extended, added := withStep(p, remainder, a); added {
 			p = extended
 			p.Alarms = true
@@ -61,7 +61,7 @@ func (w *world) withAlarmKind(r *run, kinds []node.Kind) []node.Kind {
 		})))
 }
 
-// skewClock sets the clock of one machine wrong, and then has shards change hands. No process may notice.
+// skewClock sets the clock of one machine wrong, and then moves shards by a restart or a crash. No process may observe the wrong time.
 func (w *world) skewClock() {
 	m, skew := pick(w.rand, w.machines...), pick(w.rand, -15*time.Minute, 15*time.Minute, -48*time.Hour, 48*time.Hour)
 	w.notef("set the clock of %s ahead by %v", m, skew)

@@ -51,7 +51,7 @@ type (
 // An audience follows the channel: a resident that reconnects at once, and a visitor that stays away at times.
 type audience struct {
 	database *memstore.Disk // at the last audit; a full restore replaces it
-	restored time.Time      // of the last audit after such a restore
+	restored time.Time      // the time of the last audit that followed a full restore
 	highest  atomic.Int64   // of all bulletins' numbers
 	left     atomic.Int64   // how often the resident has left since the last audit
 	shutOut  atomic.Bool    // all nodes are stopping, so the resident cannot reconnect
@@ -178,7 +178,7 @@ func (w *world) listen(ctx context.Context, r *rand.Rand, l *listener, member st
 
 	slow.Stop()
 
-	// The visitor begins with an answer, so it is also reset if the channel ever loses its generation.
+	// The visitor takes its first cursor from a query, so it is also reset if the channel ever loses its generation.
 	if l == &w.audience.visitor && l.cursor == stream.Oldest {
 		read := node.DeclareQuery[readAll, channelView](state, "read")
 
@@ -287,7 +287,7 @@ func (w *world) auditStreams() {
 		l.mu.Lock()
 
 		for _, written := range l.resets {
-			owed := l == &a.visitor && written.Before(a.restored) // it may have been away since the restore
+			owed := l == &a.visitor && written.Before(a.restored) // the visitor may have been disconnected since the restore
 			if !restored && !owed {
 				w.oracle.doubt("stream", written, "a follower was reset", channelAddress)
 			}

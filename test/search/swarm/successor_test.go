@@ -10,8 +10,8 @@ import (
 
 const successorWait = 12 * time.Second
 
-// withSuccessors makes stopping nodes wait for a successor in a fifth of the seeds, and deletes all their machines
-// in the first step. A source of its own keeps the other steps of known seeds.
+// withSuccessors makes stopping nodes wait for a successor in a fifth of the seeds, and deletes all their machines in the first
+// step. It has its own source of random numbers, so that known seeds keep their other steps.
 func withSuccessors(p plan) plan {
 	if !chance(rand.New(rand.NewPCG(p.seed, 1<<55)), 20) {
 		return p
@@ -26,8 +26,8 @@ func withSuccessors(p plan) plan {
 	return p
 }
 
-// deleteEverything signals all nodes at different times, as the deletion of all pods does. Their disks end with
-// them, and their replacements start one by one. Nothing may be lost.
+// deleteEverything signals all nodes at different times, as the deletion of all pods does. Each disk is deleted with its node,
+// and the replacements start one by one. Nothing may be lost.
 func (w *world) deleteEverything() {
 	w.sleep(mirrorDelay)
 

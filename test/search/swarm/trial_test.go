@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// rollIntoExtendedTrial is [world.roll] for a rollout that the leader takes for an automatic one. It completes after
-// a short bake, so faults and the old nodes' stops meet the mirrors of the extended trial.
+// rollIntoExtendedTrial is [world.roll] for a rollout that the leader treats as automatic. The rollout completes after a short
+// bake, so faults and the stops of the old nodes occur while the extended trial keeps its mirrors.
 func (w *world) rollIntoExtendedTrial(to release) bool {
 	request := admin.StartRequest{To: to.String(), Stages: []int{50, 100}, MaxQuarantined: new(100), BakeMS: 500}
 

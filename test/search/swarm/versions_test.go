@@ -165,8 +165,8 @@ func (w *world) majorVersion() {
 	}
 }
 
-// rollBackUnasked stops the nodes of a baking major version, and returns their successors. No operator has given up
-// its moves, so the audit requires them if the next rollout completes.
+// rollBackUnasked causes a rollback by stopping the nodes of a baking major version, and returns their replacements. No
+// operator has consented to lose that version's moves in the match, so the audit requires them if the next rollout completes.
 func (w *world) rollBackUnasked(to release, added []*machine) []*machine {
 	later := w.step.fault
 	w.step.fault = nil

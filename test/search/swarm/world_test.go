@@ -52,7 +52,7 @@ type world struct {
 	step        progress
 
 	adjust    func(*machine, *run, *node.Config) // changes the settings of every node; may be nil
-	triggered chan func()                        // faults that an event in a node has made due; may be nil
+	triggered chan func()                        // faults that a trigger has fired and that have yet to run; may be nil
 
 	lastVolatile time.Time // when a node without a store last ran
 
@@ -261,7 +261,7 @@ func (w *world) fatalf(rule, format string, args ...any) {
 // end stops the clients and reports the result. The cluster stops its nodes afterwards.
 func (w *world) end() { w.report(w.plan, "swarm") }
 
-// report is end for a seed of the given make target.
+// report stops the clients and reports the result of a seed. The target is the make target that runs the seed.
 func (w *world) report(drawn fmt.Stringer, target string) {
 	j := w.journal
 
