@@ -149,7 +149,7 @@ func TestEstablishedClonesDoNotEndTheCluster(t *testing.T) {
 	}
 }
 
-// The originals restart beside serving clones, which neither take them in nor let them serve.
+// The original nodes restart beside their serving clones, which neither accept them as members nor let them serve.
 func TestOriginalsResumeOnceTheClonesAreGone(t *testing.T) {
 	simulateTrio(t, func(c *trio) {
 		c.Partition(c.nodes[:]...)
@@ -164,7 +164,7 @@ func TestOriginalsResumeOnceTheClonesAreGone(t *testing.T) {
 		c.Kill(c.nodes[:]...)
 		c.Heal()
 
-		c.machines[2] = clones.machines[2] // as a seed
+		c.machines[2] = clones.machines[2] // gives the originals a clone as a seed
 		c.boot(0)
 		c.Advance(10 * time.Second)
 		c.boot(1)
@@ -206,7 +206,7 @@ func TestMajorityRestartsWithoutTheThirdNode(t *testing.T) {
 	})
 }
 
-// No node has a table yet when the stale one connects.
+// A node with a stale data directory is fenced after a full stop, although no node has a table yet when it connects.
 func TestStaleDirectoryIsRefusedAfterAFullStop(t *testing.T) {
 	simulateTrio(t, func(c *trio) {
 		c.Kill(c.nodes[:]...)
@@ -229,7 +229,7 @@ func TestStaleDirectoryIsRefusedAfterAFullStop(t *testing.T) {
 	})
 }
 
-// The directories of two voters go back in time, and the third has the only record of the later writes.
+// Two voters are restored from old copies of their directories, and the third has the only record of the later writes.
 func TestRestoredMajority(t *testing.T) {
 	startPair := func(c *trio) {
 		c.boot(1, 2)
@@ -244,8 +244,8 @@ func TestRestoredMajority(t *testing.T) {
 	}
 
 	for name, tt := range map[string]struct {
-		rounds    int  // of further writes since the snapshot
-		restarted bool // since the snapshot, so that both branches have the same term
+		rounds    int  // rounds of further writes since the snapshot
+		restarted bool // the nodes have restarted since the snapshot, so that both branches have the same term
 		survives  bool // the intact node is partitioned instead of killed
 		start     func(c *trio)
 	}{
@@ -359,7 +359,7 @@ func (c *trio) wantNoSilentLoss(held []segue.ShardID) {
 	}
 }
 
-// A node of a large cluster pulls the log while it hears no leader. It must take none from a restored majority that
+// A node of a large cluster pulls the log while it has no contact with a leader. It must not pull from a restored majority that
 // has removed it.
 func TestObserverPullsNoOtherBranch(t *testing.T) {
 	for partition := 70 * time.Second; partition < 71*time.Second; partition += 250 * time.Millisecond {

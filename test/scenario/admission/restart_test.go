@@ -29,7 +29,7 @@ func (s *site) quarantineOnOwner() (owner, mirror *testcluster.Node) {
 	return owner, mirror
 }
 
-// powerFailure brings only the keeper and the mirror back.
+// powerFailure kills all nodes, and restarts only the keeper and the mirror.
 func (s *site) powerFailure() (mirror *testcluster.Node) {
 	s.Kill(s.Nodes()...)
 	s.startKeeper()
@@ -120,7 +120,7 @@ func (s *site) mirrorOnly() (owner, mirror *testcluster.Node) {
 	return owner, mirror
 }
 
-// awaitOnlyTheMirror kills both hosts, and gives up the owner.
+// awaitOnlyTheMirror kills both hosts and forces the owner to leave, so that the shards wait only for the mirror.
 func (s *site) awaitOnlyTheMirror() (mirror *testcluster.Node) {
 	owner, mirror := s.mirrorOnly()
 	s.Kill(owner, mirror)

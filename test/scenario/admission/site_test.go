@@ -24,7 +24,7 @@ const (
 	shards   = 2
 	accounts = 12
 	special  = "account/0" // the process that is quarantined, slow or missing
-	tooLarge = 1 << 33     // for every release but 2.0.0
+	tooLarge = 1 << 33     // a balance that only release 2.0.0 can hold
 )
 
 type account[T int32 | int64] struct{ Balance T }
@@ -154,7 +154,7 @@ func (s *site) populate(n *testcluster.Node) *testcluster.Node {
 	return n
 }
 
-// occupy keeps the special process in a turn.
+// occupy keeps the special process busy with a turn that lasts for d.
 func (s *site) occupy(n *testcluster.Node, d time.Duration) {
 	go s.call(n, special, deposit{Takes: d})
 

@@ -65,7 +65,7 @@ func TestMissingRecordIsRefused(t *testing.T) {
 	})
 }
 
-// An olderStore omits what Segue 0.4.0 does not write: the coverage, and the declaration that it is kept.
+// An olderStore omits the data that Segue 0.4.0 does not write: the coverage, and the declaration that the coverage is maintained.
 type olderStore struct{ store.Store }
 
 func (o olderStore) Write(ctx context.Context, batches []store.Batch) error {

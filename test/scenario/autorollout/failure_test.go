@@ -167,7 +167,7 @@ func TestReadinessFailsOnlyWithAVerdict(t *testing.T) {
 					d.t.Errorf("readiness = %v, want %q", err, want)
 				}
 
-				_ = d.Stop(n) // its exit is not the subject
+				_ = d.Stop(n) // the test does not check how the node exits
 			})
 		})
 	}

@@ -150,7 +150,7 @@ func TestMirroredDeploy(t *testing.T) {
 					got := float64(count.total.Load()) / count.unit / carts
 					t.Logf("%.2f %s per cart", got, count.name)
 
-					if math.Abs(got-count.want) > 0.1 { // less than one shard
+					if math.Abs(got-count.want) > 0.1 { // the tolerance is less than one shard's share
 						t.Errorf("want %v %s", count.want, count.name)
 					}
 				}

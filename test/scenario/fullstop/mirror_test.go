@@ -70,7 +70,7 @@ func (s *site) retained(m *machine) (list []segue.Address) {
 	return list
 }
 
-// The survivor's log lacks the entry that ended its mirrors.
+// Recovery must not resume the survivor's outdated mirrors, although its log lacks the entry that ended them.
 func TestRecoveryResumesNoOutdatedMirror(t *testing.T) {
 	simulate(t, "--drain-timeout 10s", func(s *site) {
 		survivor, lost := s.machines[2], s.machines[:2]

@@ -71,7 +71,7 @@ type site struct {
 
 	t        *testing.T
 	flags    string
-	machines []*machine // the first is the first leader
+	machines []*machine // the first machine is the initial leader
 	pages    map[string]int
 }
 
@@ -236,7 +236,7 @@ func (s *site) holders(i int) (owner, mirror *machine) {
 	return s.named(rows[0].Owner), s.named(rows[0].Mirror)
 }
 
-// delayStop keeps one of a machine's journals in a turn, which delays the end of its checkpoint.
+// delayStop keeps one of a machine's journals busy with a turn, which delays the end of the machine's checkpoint.
 func (s *site) delayStop(m *machine, d time.Duration) {
 	for i := range journals {
 		if owner, _ := s.holders(i); owner == m {
@@ -277,7 +277,7 @@ func (s *site) wantPages() {
 	}
 }
 
-// wantIntact also requires that no loss is recorded and no copy retained.
+// wantIntact is wantPages, and also requires that no loss is recorded and no copy retained.
 func (s *site) wantIntact() {
 	s.t.Helper()
 	s.wantPages()

@@ -25,7 +25,7 @@ func TestNodeIsKilledBeforeItHasSaved(t *testing.T) {
 				s.signalAll(0)
 				s.Advance(time.Second)
 
-				if !m.Returned() { // with a store, it waits only for the handler
+				if !m.Returned() { // a node with a store waits only for the handler, and may have exited
 					s.Kill(m.Node)
 				}
 
@@ -113,7 +113,7 @@ func TestEachNodeRestartsWhenItHasExited(t *testing.T) {
 	}
 }
 
-// The mirrors and the votes stay where they are, so any two disks have everything.
+// A full stop moves no mirror and no vote, so any two of the three disks hold all the state.
 func TestOneDiskIsEmptyAfterTheStop(t *testing.T) {
 	for gone := range 3 {
 		t.Run(fmt.Sprint("machine ", gone), func(t *testing.T) {
@@ -211,7 +211,7 @@ func TestNodeIsFencedWhileItStops(t *testing.T) {
 	simulate(t, "", func(s *site) {
 		m, spare := s.machines[1], &machine{name: "spare"}
 		spare.replaceDisk(s.t.TempDir())
-		s.start(spare) // it takes the vote, after which the fenced node receives no log
+		s.start(spare) // the spare takes over m's vote, after which m receives no log entries
 		s.WaitReady(spare.Node)
 		s.Partition(m.Node)
 		s.Advance(20 * time.Second)
@@ -228,7 +228,7 @@ func TestNodeIsFencedWhileItStops(t *testing.T) {
 	})
 }
 
-// obstruct makes a machine's checkpoints fail until the result is called.
+// obstruct makes a machine's checkpoints fail until repair is called.
 func (s *site) obstruct(m *machine) (repair func()) {
 	path := filepath.Join(s.Dir(m.dir), "checkpoint")
 	s.check(os.MkdirAll(filepath.Join(path, "in the way"), 0o700))

@@ -103,7 +103,7 @@ func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
 
 func TestExchangeWaitsForUnreadRequestIDs(t *testing.T) {
 	in(t, false, func(w *world) {
-		a, b := w.startWithDamagedMirror("1.1.0") // without a conversion, which would have every process checked
+		a, b := w.startWithDamagedMirror("1.1.0") // this release has no conversion, which would check every process
 		w.disk("b").Inject(memstore.Faults{Read: errors.New("input/output error")})
 
 		_, err := node.CallOnce[contents](w.Context(), a.Node, "update", jar(0), deposit{N: 1})

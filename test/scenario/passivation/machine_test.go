@@ -125,8 +125,8 @@ func transient(err error) bool {
 	return errors.Is(err, segue.ErrMemoryLimit) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrStorage)
 }
 
-// visit creates or checks every step-th jar. Jar i holds i. A probe is a check without retries.
-// A burdened jar is large, and has timers.
+// visit creates or checks every step-th jar. Jar i holds i. The command "probe" checks without retries, and "burden" makes a
+// jar large and gives it timers.
 func visit(n *node.Node, command string, count, step int) error {
 	var (
 		group sync.WaitGroup

@@ -41,7 +41,7 @@ func TestIdleProcessesSurviveAClusterCrash(t *testing.T) {
 	})
 }
 
-// A deleted pod takes its store along. The cluster must not wait for that, because the mirrors have everything.
+// The store of a deleted pod is deleted with it. The cluster must not wait for that store, because the mirrors have all the state.
 func TestReplacingANodeAndItsStoreNeedsNoOperator(t *testing.T) {
 	t.Parallel()
 

@@ -54,7 +54,7 @@ func TestUnwritableCheckpointIsReported(t *testing.T) {
 
 				expect(false)
 
-				obstacle := filepath.Join(s.configs[victim].DataDir, "write-probe") // unlike a mode, it also stops root
+				obstacle := filepath.Join(s.configs[victim].DataDir, "write-probe") // unlike a file mode, this also stops root
 				synctest.Wait()
 				must(t, os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
 				expect(warns)

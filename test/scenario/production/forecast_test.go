@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// Each failure loses exactly what the forecast has predicted: neither more nor less.
+// Each failure causes exactly the loss that the forecast has predicted.
 func TestForecastComesTrue(t *testing.T) {
 	t.Parallel()
 
@@ -100,7 +100,8 @@ func TestRestartedClusterIsHealthyOnlyWithMirrors(t *testing.T) {
 	})
 }
 
-// The next build gets a rollout only if it has another revision, which no node can know.
+// Without a version, the forecast for a bad release is unknown: the next build gets a rollout only if it has another
+// configuration revision, which no node can know in advance.
 func TestRevisionDoesNotReplaceAVersion(t *testing.T) {
 	t.Parallel()
 

@@ -34,7 +34,7 @@ type counter struct{ N int }
 type setup struct {
 	flags    string
 	machines string // one letter for each node
-	release  string // of every build. Default: each has its own
+	release  string // the release of every build; if empty, each build has its own
 	shared   bool   // the nodes have a shared store
 	// kinds has the options of each kind. Default: one kind without options.
 	kinds map[string][]node.KindOption

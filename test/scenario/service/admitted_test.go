@@ -97,7 +97,8 @@ func TestSingleProbeFailsWhileJoiningWithoutALeader(t *testing.T) {
 	}
 }
 
-// A proxy without a backend closes connections, as a node of another cluster does.
+// A proxy without a backend closes connections, as a node of another cluster does. A node whose seed is such a proxy must still
+// pass the probe.
 func TestSingleProbePassesBehindAnIdleProxy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})

@@ -141,7 +141,8 @@ func TestNodesFormOnOneDatabase(t *testing.T) {
 	})
 }
 
-// On a slow database, the race for its adoption lasts longer than an outage that a node would not report.
+// Nodes that lose the race to adopt a database report no store fault, even if the database is so slow that the race lasts long
+// enough to be reported as an outage.
 func TestLostRaceForTheDatabaseIsNoFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, slow := newSite(t, false), memstore.New(memstore.Config{Shared: true, SyncTime: time.Second})
@@ -162,7 +163,7 @@ func TestLostRaceForTheDatabaseIsNoFault(t *testing.T) {
 	})
 }
 
-// The fault reaches the other nodes with their leases, and so does its end.
+// The other nodes learn of a store's fault, and of its end, when they renew their leases.
 func TestRolloutStartsOnceItsStoreHasRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, database := newSite(t, false), newDatabase()

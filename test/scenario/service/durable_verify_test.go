@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// A forgetfulStore confirms the writes of the process c/victim without making them, while it is told to.
+// A forgetfulStore confirms the writes of the process c/victim without making them, while forgets is set.
 type forgetfulStore struct {
 	store.Store
 
@@ -87,7 +87,7 @@ func TestStopRewritesWhatTheStoreMissed(t *testing.T) {
 	}
 }
 
-// The mirror's store may be the copy that a restart resumes.
+// A stop also rewrites the writes that a mirror's store has missed, because a restart may resume from that store.
 func TestStopRewritesWhatAMirrorsStoreMissed(t *testing.T) {
 	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
 		var forgets atomic.Bool

@@ -23,7 +23,7 @@ func TestOneFaultFailsTheGate(t *testing.T) {
 
 	for name, tt := range map[string]struct {
 		old, next func(string) error
-		why       string // of the rollback
+		why       string // the expected reason for the rollback
 	}{
 		"a new panic":   {takes(0, nil), panics, "c.bid had 1 panic on the new release"},
 		"a new hang":    {takes(0, nil), takes(15*time.Second, nil), "c.bid had 1 hung turn on the new release"},

@@ -66,7 +66,7 @@ func TestLastNodeStopsUnderTraffic(t *testing.T) {
 	}
 }
 
-// postUntilClosed counts the responses by status.
+// postUntilClosed posts to a URL until the node closes, and counts the responses by status.
 func postUntilClosed(t *testing.T, client *http.Client, url string, pauseMS int) map[int]int64 {
 	t.Helper()
 
@@ -89,7 +89,7 @@ func postUntilClosed(t *testing.T, client *http.Client, url string, pauseMS int)
 	}
 }
 
-// inspectUntilClosed keeps a request open on the admin port.
+// inspectUntilClosed keeps the admin port busy with requests until one fails.
 func inspectUntilClosed(t *testing.T, c *admin.Client) {
 	t.Helper()
 

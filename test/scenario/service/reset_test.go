@@ -94,7 +94,8 @@ func resetFromAfar(t *testing.T, interrupted bool) {
 	})
 }
 
-// Each attempt takes longer than the interval between the owner's reports, which say that the shard is empty.
+// A distant caller's first write to a shard succeeds, although each attempt takes longer than the interval between the owner's
+// reports that the shard is empty.
 func TestFirstWriteOfADistantCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})

@@ -57,7 +57,7 @@ var (
 	newer = newSide("new", 2, schema.Was[room](1), schema.Restart(1, "Rooms start anew."))
 )
 
-// config returns the settings of a node that keeps its state as base says.
+// config returns base with the name, release, shard count and kinds of this side.
 func (s side) config(base node.Config) node.Config {
 	base.Name, base.Release = s.name, s.release
 	base.Shards = 2

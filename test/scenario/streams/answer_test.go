@@ -18,7 +18,8 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// The stream stays empty, so its positions alone cannot tell the states apart.
+// A follower is reset when the state that answered its query is replaced. The stream stays empty, so its positions alone cannot
+// tell the states apart.
 func TestAReplacedAnswerResetsItsFollowers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

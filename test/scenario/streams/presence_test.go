@@ -150,7 +150,7 @@ func TestAPanicAffectsOnlyItsMember(t *testing.T) {
 		c, v := seguetest.New(t), oldChat(plenty, node.Snapshots())
 		n := c.Start(v.Config)
 
-		// All four wait for the process, and then join in one batch.
+		// All four followers wait for the process to exist, and then join in one batch.
 		get(t, n, "a/lines?member=ada")
 		get(t, n, "a/lines?member=join-panics")
 		stuck, zoe := get(t, n, "a/lines?member=leave-panics"), get(t, n, "a/lines?member=zoe")

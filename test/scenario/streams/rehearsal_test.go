@@ -81,7 +81,7 @@ func TestLargeRoomsGetASampleOfTheTrials(t *testing.T) {
 		for range 2 { // each rehearsal has its own budget
 			report := c.CompareAnswers("1.0.1")
 
-			// Each further room has a chance of 8%, so half of them are out of reach.
+			// Each room beyond the first inFull is sampled with a chance of 8%, so in practice fewer than half of those are compared.
 			compared := runs.Swap(0) / 2
 			if compared < inFull || compared > (rooms+inFull)/2 {
 				t.Errorf("the query was compared on %d of %d rooms, want %d and a few more", compared, rooms, inFull)

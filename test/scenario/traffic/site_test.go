@@ -32,7 +32,7 @@ const (
 
 type counter struct{ N int64 }
 
-// routes answer with their release.
+// routes returns a handler whose responses name the release.
 func routes(release string) http.Handler {
 	mux := http.NewServeMux()
 
@@ -118,7 +118,7 @@ func target(n *testcluster.Node, path string) string {
 	return ip + ":80" + path
 }
 
-// settle takes the result of an operator's command, and waits for its effects.
+// settle requires that an operator's command has succeeded, and waits for its effects.
 func (s *site) settle(_ admin.Rollout, err error) {
 	s.t.Helper()
 	fleettest.Must(s.t, err)
@@ -143,7 +143,7 @@ func (s *site) abort() {
 
 func addressOf(client int) string { return fmt.Sprint("192.0.2.", client) }
 
-// served returns the clients that get the new release through a node. Every request must succeed.
+// served returns the clients whose requests through a node reach the new release. Every request must succeed.
 func (s *site) served(n *testcluster.Node) (onNew []int) {
 	s.t.Helper()
 

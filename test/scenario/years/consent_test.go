@@ -186,7 +186,7 @@ func TestOldReleaseStaysRetiredAfterTheNextRollout(t *testing.T) {
 		s.finalize(s.bake("2.0.1", games...))
 		must(t, s.Stop(next))
 
-		_ = s.Stop(patch) // only the store can pass its shards on
+		_ = s.Stop(patch) // the stop may fail, because the node's shards can pass on only through the store
 		s.Advance(time.Minute)
 
 		_, err := node.Call[struct{}](t.Context(), old.Node, "game/1", write{})
