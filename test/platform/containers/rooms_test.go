@@ -16,7 +16,8 @@ import (
 	"github.com/segue-cluster/segue/test/rooms"
 )
 
-// The shipped stack and unit roll back releases whose faults only clients meet. It needs a network namespace of its own.
+// The shipped Swarm stack and systemd unit roll back releases whose faults are visible only to clients. The test needs a
+// network namespace of its own.
 func TestFaultyRoutes(t *testing.T) {
 	e := startEngine(t)
 	e.run("docker", "build", "--quiet", "--build-arg", "RELEASE=rooms", "--tag", "segue-donation:rooms", ".")
@@ -56,7 +57,7 @@ type roomsStack struct {
 	*swarm
 	cli
 
-	former, healthy []string // tasks
+	former, healthy []string // lists of Swarm tasks
 }
 
 func newRoomsStack(e *engine) rooms.Platform {
@@ -101,7 +102,7 @@ type roomsMachine struct {
 	cli
 
 	addr            string
-	former, current string // units
+	former, current string // names of systemd units
 }
 
 func newRoomsMachine(e *engine) rooms.Platform {

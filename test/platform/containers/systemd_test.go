@@ -14,7 +14,7 @@ cp /proc/sys/kernel/random/uuid /run/boot-id && mount --bind /run/boot-id /proc/
 mount --make-rshared /
 exec /sbin/init`
 
-// install follows the deployment guide.
+// install is the script that installs the service as the deployment guide describes.
 const install = `
 useradd --system donation
 install -d -o donation /etc/donation

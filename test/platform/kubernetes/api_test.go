@@ -17,7 +17,8 @@ import (
 
 var errNotFound = errors.New("not found")
 
-// apiClient polls the API server, for which kubectl starts too slowly. No other server is in the run's network.
+// apiClient polls the API server, because kubectl starts too slowly for that. It need not verify the certificate, because the
+// run's network has no other server.
 var apiClient = &http.Client{Timeout: time.Minute, Transport: &http.Transport{
 	TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 32,
 }}

@@ -37,8 +37,8 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// divideCPU creates the run's cgroup with two of equal weight in it: one for all pods, and one for this process and its
-// descendants. On a busy host, neither the pods nor the kubelets and the control plane then starve.
+// divideCPU creates the run's cgroup with two children of equal weight: one for all pods, and one for this process and its
+// descendants. On a busy host, this keeps the pods from starving the kubelets and the control plane, and vice versa.
 func divideCPU(run string) error {
 	errs := []error{createCgroup(run), createCgroup(run + "/pods"), createCgroup(run + "/control")}
 
@@ -51,7 +51,7 @@ func divideCPU(run string) error {
 	return errors.Join(errs...)
 }
 
-// createCgroup creates a cgroup whose parent exists. It has ten times the default CPU weight, to prevail over compilers.
+// createCgroup creates a cgroup whose parent exists. It gets ten times the default CPU weight, so that compilers do not starve it.
 func createCgroup(name string) error {
 	var errs []error
 

@@ -43,7 +43,7 @@ var (
 	inMemory   = filepath.Join(work, "memory") // a tmpfs
 	adminToken = rand.Text()
 
-	// The three machines on which pods run by default. No test may disturb them; see newPool.
+	// shared holds the three machines on which pods run by default. No test may disturb them; see newPool.
 	shared pool
 )
 
@@ -136,7 +136,7 @@ func writeCredentials() error {
 		"accounts.key": string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})),
 		"tokens":       adminToken + ",admin,admin,system:masters\n",
 		"kubeconfig":   kubeconfigFor("default"),
-		// The times are those of kubeadm.
+		// The TTL and the cache time are those that kubeadm configures.
 		"Corefile": fmt.Sprintf(".:53 {\n bind %s\n kubernetes cluster.local {\n  kubeconfig %s/kubeconfig\n  ttl 30\n }\n cache 30\n}\n", controlIP, work),
 	})
 }

@@ -71,5 +71,5 @@ func (i *installation) loseAllPods() {
 	i.kubectl("delete", "pods", "--all", "--grace-period=1")
 	i.awaitNoPods()
 	i.kubectl("delete", "quota", "no-pods")
-	i.kubectl("annotate", "replicasets", "--all", "quota=lifted") // ends their backoff, which can last for minutes
+	i.kubectl("annotate", "replicasets", "--all", "quota=lifted") // ends the ReplicaSets' backoff, which can last for minutes
 }

@@ -91,10 +91,10 @@ func TestDeletedPodsLoseNoWrite(t *testing.T) {
 	t.Parallel()
 
 	i := install(t)
-	i.upgrade(first) // only the manifest of an install has SEGUE_EXPECT
+	i.upgrade(first) // removes SEGUE_EXPECT, which only the manifest of an install has
 	tr, cluster := i.write(), i.clusterID()
 
-	// The second deletion meets cached DNS answers that list only pods which are gone.
+	// During the second deletion, cached DNS answers list only pods that are gone.
 	for range 2 {
 		old := i.pods()
 
@@ -133,7 +133,7 @@ func TestScaling(t *testing.T) {
 
 	tr.verifyFlawless()
 
-	// The last pods serve on, and hand their state to pods that start in time.
+	// The last pods keep serving, and hand their state to pods that start in time.
 	old := i.pods()
 
 	tr.start()
@@ -176,7 +176,7 @@ func TestServiceReturnsFromZero(t *testing.T) {
 	i.requireEmptyStart(former)
 }
 
-// The pod of a machine without power may be running, for all that the other pods know.
+// The other pods cannot tell whether the pod of a machine without power is still running, so they must not form a second cluster.
 func TestSilentPodPreventsASecondCluster(t *testing.T) {
 	t.Parallel()
 
@@ -214,7 +214,7 @@ func podsOn(all []pod, p pod) int {
 	return len(where(all, func(other pod) bool { return other.Spec.NodeName == p.Spec.NodeName }))
 }
 
-// The disk of a crashing pod may have state, for all that the other pods know.
+// The other pods cannot tell whether the disk of a crashing pod holds state, so they must not form a second cluster.
 func TestCrashingPodsPreventASecondCluster(t *testing.T) {
 	t.Parallel()
 

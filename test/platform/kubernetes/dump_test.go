@@ -47,7 +47,7 @@ func (i *installation) logs(podName string) string {
 	return text.String()
 }
 
-// dump saves what explains a failure.
+// dump saves the pods, events, logs and status of the installation, for the diagnosis of a failure.
 func (i *installation) dump() {
 	dir := filepath.Join(root, "dist", "kubernetes", i.t.Name())
 	files := map[string]string{}

@@ -30,7 +30,7 @@ func TestHelmRollback(t *testing.T) {
 	tr.verifyFlawless()
 }
 
-// Every manifest of "helm template" is that of an install.
+// Deploys work with "helm template" and "kubectl apply", although every manifest is then rendered as for a first install.
 func TestTemplateAndApply(t *testing.T) {
 	t.Parallel()
 
@@ -62,8 +62,8 @@ func TestTemplateAndApply(t *testing.T) {
 	tr.verifyFlawless()
 }
 
-// "kubectl scale" stands in for the autoscaler. The pods of an uninstalled release must end by themselves, since
-// patience is shorter than their grace period.
+// "kubectl scale" stands in for the autoscaler. The pods of an uninstalled release must exit without being killed, because the
+// test's timeout (patience) is shorter than their grace period.
 func TestAutoscaledAndUninstall(t *testing.T) {
 	t.Parallel()
 

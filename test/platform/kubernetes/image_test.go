@@ -23,7 +23,7 @@ import (
 // repository names the images of testdata/service. Each also has the CLI, as /segue.
 const repository = "service"
 
-// The tags of the images, which are also their releases.
+// These are the tags of the images, which are also the names of their releases.
 const (
 	former       = "0.9.0" // exists only after buildFormer
 	first        = "1.0.0"
@@ -115,7 +115,8 @@ func (a *archive) addService(source, programs string, faultByRelease map[string]
 	return a.add(configs, service, cli)
 }
 
-// add adds images that have the same programs in their root directory. Configs has the fields of each configuration.
+// add adds images that have the same programs in their root directory. The map configs gives the JSON fields of each image's
+// configuration, by image name.
 func (a *archive) add(configs map[string]string, programs ...string) error {
 	files := map[string][]byte{}
 

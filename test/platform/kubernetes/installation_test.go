@@ -31,13 +31,13 @@ const app = "shop"
 var (
 	chart = filepath.Join(root, "deploy", "helm", "segue")
 
-	// Helm's flags for all that differs from the chart's defaults.
+	// testValues are the Helm flags for the values that differ from the chart's defaults.
 	testValues = []string{"--set", "image.repository=" + repository + ",image.tag=" + first +
 		",cpu=10m,keepers.cpu=10m,settings.rollout-stage-time=5s,settings.rollout-bake=10s"}
 
 	nameCount atomic.Int64
 
-	// The client that reaches pods by their addresses.
+	// podClient reaches pods by their IP addresses.
 	podClient = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 )
 
@@ -262,8 +262,8 @@ func (i *installation) awaitSettled(release string) {
 	i.await(release+" has settled", func() error { return i.settled(release, 3) })
 }
 
-// settled checks that the service has only so many ready pods of a release, that they own and mirror all shards, and
-// that no rollout is in progress.
+// settled checks that the service has exactly the given number of pods, all ready and of one release, that they own and mirror
+// all shards, and that no rollout is in progress.
 func (i *installation) settled(release string, replicas int) error {
 	all := i.pods()
 	if ready := where(all, func(p pod) bool { return p.ready() && p.release() == release }); len(all) != replicas || len(ready) != replicas {

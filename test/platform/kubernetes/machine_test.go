@@ -44,7 +44,7 @@ func (m *machine) cgroup() string { return "/" + filepath.Base(work) + "/pods/" 
 
 // A pool is a set of machines, each in a zone of its own.
 type pool struct {
-	name     string // of its label and taint; empty for the shared machines
+	name     string // the value of the pool's label and taint; empty for the shared machines
 	machines []*machine
 }
 
@@ -184,7 +184,7 @@ func (m *machine) awaitReady() error {
 	})
 }
 
-// cutPower stops the machine without a packet to its peers. Its disk keeps even the data that was not synced.
+// cutPower stops the machine without sending a packet to its peers. Its disk keeps even the data that was not synced.
 func (m *machine) cutPower(t *testing.T) {
 	t.Helper()
 
@@ -206,7 +206,7 @@ func (m *machine) restorePower(t *testing.T) {
 func (m *machine) deleteNode(t *testing.T) {
 	t.Helper()
 
-	ctx := context.WithoutCancel(t.Context()) // which has ended during the cleanup
+	ctx := context.WithoutCancel(t.Context()) // the test's context is already canceled during cleanup
 
 	if _, err := request(ctx, http.MethodDelete, "/api/v1/nodes/"+m.name, ""); err != nil && !errors.Is(err, errNotFound) {
 		t.Error(err)

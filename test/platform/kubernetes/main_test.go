@@ -62,7 +62,7 @@ func self(role string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// launch does what needs the network, and waits for the janitor.
+// launch performs the steps that need the host's network, and then starts the janitor and waits for it.
 func launch() error {
 	if err := checkHost(); err != nil {
 		return err
@@ -109,8 +109,8 @@ func checkHost() error {
 	return errors.Join(errs...)
 }
 
-// superviseRun runs the tests in new namespaces, and removes what outlives them. The end of standard input means that
-// the launcher was killed.
+// superviseRun is the janitor: it runs the tests in new namespaces, and cleans up after them. The end of standard input means
+// that the launcher was killed.
 func superviseRun() error {
 	runtime.LockOSThread() // the tests are killed when this thread ends
 

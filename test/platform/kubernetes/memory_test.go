@@ -18,7 +18,7 @@ import (
 // asyncBound is the default of --async-bound.
 const asyncBound = time.Second
 
-// The mirrors cover the loss of one container.
+// When one container is killed for exceeding its memory limit, the mirrors preserve its state.
 func TestOneContainerOutOfMemory(t *testing.T) {
 	t.Parallel()
 
@@ -32,11 +32,11 @@ func TestOneContainerOutOfMemory(t *testing.T) {
 	tr.verify()
 
 	for _, v := range tr.failed() {
-		t.Log(v) // the Service has the pod until its readiness probe fails
+		t.Log(v) // requests may fail, because the Service routes to the pod until its readiness probe fails
 	}
 }
 
-// The stores in the pods' emptyDirs cover the loss of all containers, except for the writes of the async bound.
+// When all containers are killed, the stores in the pods' emptyDirs preserve the state, except for writes within the async bound.
 func TestAllContainersOutOfMemory(t *testing.T) {
 	t.Parallel()
 

@@ -71,7 +71,7 @@ func refusingHook(t *testing.T) string {
 	return server.URL
 }
 
-// Each deploy follows a failed one, whose outcome the pipeline must not take for its own.
+// Each deploy follows a failed one, and the pipeline must not report the earlier outcome for the later deploy.
 func TestReleasesThatGetNoShard(t *testing.T) {
 	t.Parallel()
 

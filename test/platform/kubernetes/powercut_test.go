@@ -16,10 +16,10 @@ import (
 	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
-// A powerCut takes the power from the machine of the Raft leader, until Kubernetes has noticed that.
+// A powerCut turns off the machine of the Raft leader until Kubernetes has noticed its loss.
 type powerCut struct {
-	release string      // is being rolled out, unless stage is 0
-	stage   int         // of the rollout
+	release string      // the release that is being rolled out, unless stage is 0
+	stage   int         // the stage of the rollout in which the power fails
 	phase   admin.Phase // Default: the beginning of the stage, when its shards move.
 	forGood bool        // the machine is then deleted; otherwise it returns with its pods
 }
@@ -167,7 +167,7 @@ type outage struct {
 	cut     powerCut
 	pods    []pod
 	began   time.Time
-	removed time.Time // of the pods from the Service
+	removed time.Time // when the pods were removed from the Service
 }
 
 // explains reports whether a request got no response because Kubernetes sent it to a pod that the outage ended. That also

@@ -64,7 +64,7 @@ func TestLostMajorityIsRecovered(t *testing.T) {
 	}
 }
 
-// forceAwaitedToLeave gives up the disks of the members for which shards wait. It returns an error if there were any.
+// forceAwaitedToLeave runs force-leave on each member whose disk shards are waiting for. It returns an error if there was such a member.
 func (i *installation) forceAwaitedToLeave(through pod) error {
 	members, err := ask(through, (*admin.Client).Members)
 	errs := []error{err}

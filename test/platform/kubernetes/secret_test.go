@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
-// The steps are those of the guide. The restarts for the token also prove that new pods join with the new cookie.
+// The test rotates the Secret by the steps of the guide. The restarts for the new token also prove that new pods join with the new cookie.
 func TestRotatedSecret(t *testing.T) {
 	t.Parallel()
 

@@ -21,7 +21,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/workload"
 )
 
-// The processes are few, because a rehearsal on a busy host rests for half a second in each shard that has one.
+// There are few processes, because a rehearsal on a busy host pauses for half a second in each shard that holds a process.
 const (
 	campaignCount = 32
 
@@ -43,7 +43,7 @@ type traffic struct {
 	i           *installation
 	campaigns   []*workload.Campaign
 	addr, token string
-	pause       time.Duration // of each campaign's writer
+	pause       time.Duration // the pause between two writes to a campaign
 	stop        func()        // ends both clients, and waits for their requests
 
 	mu     sync.Mutex // guards the field below
@@ -53,7 +53,7 @@ type traffic struct {
 // A visit is a request of the visitor.
 type visit struct {
 	sent, ended time.Time
-	podIP       string // of a failed request: the address that kube-proxy chose, if known
+	podIP       string // for a failed request, the address that kube-proxy chose, if known
 	connected   bool   // a pod accepted the connection
 	status      int    // 0 without a response
 	err         error  // nil if it succeeded
@@ -75,7 +75,7 @@ func (i *installation) write() *traffic {
 	return tr
 }
 
-// openCampaigns returns a traffic that has not started. OnFailure is that of [workload.Config].
+// openCampaigns opens the campaigns, and returns a traffic that has not started. It passes onFailure to [workload.Config].
 func (i *installation) openCampaigns(onFailure func(error)) *traffic {
 	i.t.Helper()
 
@@ -143,7 +143,7 @@ func (tr *traffic) start() {
 	tr.i.await("the writes have begun", func() error { return tr.acknowledged(before + campaignCount/2) })
 }
 
-// acknowledged checks that the workload has had at least so many writes acknowledged.
+// acknowledged checks that at least want writes of the workload have been acknowledged.
 func (tr *traffic) acknowledged(want int64) error {
 	if n := tr.Stats().Acknowledged; n < want {
 		return fmt.Errorf("%d of %d writes are acknowledged", n, want)
