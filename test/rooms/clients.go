@@ -27,7 +27,7 @@ const (
 	meanPause = 1500 * time.Millisecond
 )
 
-// clients are the service's users, behind a load balancer that goes by readiness. They repeat no request.
+// clients are the service's users, behind a load balancer that routes by readiness. They never repeat a request.
 type clients struct {
 	http     *http.Client
 	backends atomic.Pointer[[]string]
@@ -36,7 +36,7 @@ type clients struct {
 	acknowledged [roomCount][]string
 	failures     []error
 	misrouted    int            // requests that the load balancer, which polls, sent to a node that had stopped
-	sockets      map[string]int // the open ones, by release
+	sockets      map[string]int // the number of open sockets, by release
 }
 
 func newClients() *clients {

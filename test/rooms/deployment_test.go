@@ -32,7 +32,7 @@ func TestFullSurge(t *testing.T) { try(t, replicas, rooms.Faults()) }
 
 func TestOneNodeAtATime(t *testing.T) { try(t, 1, rooms.ClientFaults()) }
 
-// The releases run one after the other, because the gates measure time and CPU.
+// try deploys a release for each fault. The releases run one after the other, because the gates measure time and CPU.
 func try(t *testing.T, surge int, faults []rooms.Fault) {
 	t.Helper()
 

@@ -2,17 +2,17 @@
 // WebSockets. Each release must be rolled back without the loss of a write. A [Platform] runs the processes.
 package rooms
 
-// A Fault is the mistake of a release.
+// A Fault is a bug that a release of the service contains.
 type Fault string
 
-// The faults.
+// These are the faults that a release can have.
 const (
 	None            Fault = "none"
 	BrokenRoute     Fault = "route"      // the route for writes answers with status 500
 	BrokenUpgrade   Fault = "upgrade"    // a middleware hides http.Hijacker
 	SocketPanic     Fault = "socket"     // a goroutine of each connection panics after a while
 	RarePanic       Fault = "panic"      // the handler of one call in 50 panics
-	Deadlock        Fault = "deadlock"   // that handler takes a lock twice
+	Deadlock        Fault = "deadlock"   // the handler of one call in 50 takes a lock twice
 	MemoryLeak      Fault = "memory"     // each write retains a buffer
 	GoroutineLeak   Fault = "goroutines" // each write leaves goroutines behind
 	BusyLoop        Fault = "busy"       // a poller that the first connection starts never waits

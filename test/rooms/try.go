@@ -14,11 +14,11 @@ import (
 const (
 	oldVersion = "1.0.0"
 	newVersion = "1.0.1"
-	// This many writes to the busiest room give the old release a history.
+	// warmUp is the number of writes to the busiest room that give the old release a history.
 	warmUp = 100
 )
 
-// A Platform runs the service. It goes by readiness alone, and restarts nodes that crash. Its methods are called
+// A Platform runs the service. It judges nodes only by their readiness, and restarts those that crash. Its methods are called
 // on the goroutine of [Try].
 type Platform interface {
 	// Deploy begins to replace the running release, if any.

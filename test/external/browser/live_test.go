@@ -49,7 +49,7 @@ func startNginx(t *testing.T, f *fleettest.Fleet, backends ...string) string {
 	return addr
 }
 
-// openRooms reloads the page until it is of the release with the given field.
+// openRooms opens a tab, and reloads its page until it comes from the release whose events have the given field.
 func openRooms(browser context.Context, t *testing.T, addr, field string) tab {
 	t.Helper()
 

@@ -64,7 +64,7 @@ func TestFaults(t *testing.T) {
 
 var faultSeed = flag.Uint64("fault-seed", 0, "selects the failover times of TestFaults: the default, the shortest or a mix")
 
-// drawFailover returns the settings that the hosts take in turn.
+// drawFailover returns the failover times that are assigned to the hosts in turn.
 func drawFailover(t *testing.T) []time.Duration {
 	t.Helper()
 

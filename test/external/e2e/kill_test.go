@@ -189,7 +189,7 @@ func (r *run) await(ctx context.Context) arrival {
 		case wanted && a.Step == r.k.at:
 			return a
 		case a.Step == flipped && r.k.abort:
-			r.held = append(r.held, a) // or everything is flipped before the abort is heard of
+			r.held = append(r.held, a) // otherwise every process would flip before the source learns of the abort
 		default:
 			a.at.letGo(a.hit)
 		}
@@ -202,8 +202,8 @@ func (r *run) await(ctx context.Context) arrival {
 	}
 }
 
-// abortable reports whether a wanted session is open and its source is held. A session that is aborted before it has
-// opened skips the step aborting.
+// abortable reports whether a wanted session is open and its source is paused at a step. A session that is aborted before it
+// has opened skips the step "aborting".
 func (r *run) abortable() bool {
 	for shard, s := range r.sessions {
 		if r.wanted(shard) && r.opened[shard] && slices.ContainsFunc(r.held, func(a arrival) bool { return a.at == s.source }) {

@@ -118,13 +118,13 @@ func (f *fixture) relay(ctx context.Context, l *load, r relay) {
 	f.t.Logf("%+v: %v", r, time.Since(began).Round(time.Millisecond))
 }
 
-// succeed starts a node of the next release beside the only one and lets it take
-// over, until a change of who votes was made. The node that made it waits there.
+// succeed starts a node of the next release beside the only node, and lets it take over until the given change of voters has
+// been made. The node that made the change pauses at that step.
 func (f *fixture) succeed(ctx context.Context, l *load, at step, former *child) (next *child) {
 	f.t.Helper()
 
-	// A return to the release that the last rollout replaced counts as an undo, and would move the vote before the
-	// former node is stopped. One relay changes the release without a rollout, so avoiding that takes four.
+	// A return to the release that the last rollout replaced counts as an undo, and would move the vote before the former node is
+	// stopped. One relay changes the release without a rollout, so the cycle needs four releases to avoid such a return.
 	releases := []string{oldRelease, newRelease, "1.0.2", "1.0.3"}
 	to := releases[(slices.Index(releases, former.spec.Release)+1)%len(releases)]
 

@@ -135,7 +135,7 @@ func (f *follower) receive(body io.Reader) {
 }
 
 func (f *follower) count(line []byte) {
-	f.connected.Do(func() { f.reports <- 0 }) // "connected", or "not found"
+	f.connected.Do(func() { f.reports <- 0 }) // the first line, "connected" or "not found", shows that the follower is connected
 
 	_, rest, ok := bytes.Cut(line, []byte(`"sent":`))
 	if !ok {

@@ -12,7 +12,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// The frames that subscribe to a key.
+// These are the frames with which a follower subscribes to a key in each system.
 const (
 	segueSubscribe      = `{"op":"follow","id":1,"kind":"topic","key":"%d","stream":"events","after":"CURSOR"}`
 	centrifugeSubscribe = `{"id":1,"connect":{"token":"%d"}}`

@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// shellTools are all that a machine has installed, besides its stubs.
+// shellTools lists the only programs that a machine has, besides its stubs.
 const shellTools = "awk bash cat chmod cut dirname env find flock git grep id mkdir mktemp nice rm sed seq sleep sort tail tar timeout touch tr"
 
 // A machine has a repository with the scripts, whose branch follows the branch "upstream".

@@ -91,7 +91,8 @@ func TestScriptRefusesAnUnknownSectionAtOnce(t *testing.T) {
 	}
 }
 
-// After the tests of a check have failed, its next section starts both scripts.
+// A running .ci/check keeps its failures if .ci/run starts meanwhile, and a second .ci/check is refused. The stub of make
+// starts both in the section that follows the failed tests.
 func TestScriptIsNotDisturbedByAnother(t *testing.T) {
 	t.Parallel()
 

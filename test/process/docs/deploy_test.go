@@ -71,7 +71,7 @@ func TestSystemdUnit(t *testing.T) {
 	}
 }
 
-// The files that add --production also add all that it requires.
+// The deployment files that add --production also add every setting that the flag requires.
 func TestProductionOverlays(t *testing.T) {
 	token := path.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("gateway-token"), 0o600); err != nil {
@@ -103,7 +103,7 @@ func TestProductionOverlays(t *testing.T) {
 	}
 }
 
-// The guides give a new installation a store. An existing one that copies the files which it already has gets none.
+// The guides give a new installation a store. An existing installation that updates its copies of the deployment files gets none.
 func TestNewInstallationsAreDurable(t *testing.T) {
 	const dropIn = "deploy/systemd/durability.conf"
 
@@ -212,7 +212,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// An image with Segue 0.4.0 exits on a gate that it does not know, so a rollback needs files that list none.
+// An image with Segue 0.4.0 exits on an unknown gate. To allow a rollback to it, the shipped files list only gates that it knows.
 func TestShippedGatesSuitThePreviousVersion(t *testing.T) {
 	for _, name := range []string{"deploy/helm/segue/values.yaml", "deploy/swarm/stack.yml", "deploy/systemd/donation@.service", "docker-compose.yml"} {
 		for _, want := range []string{`rollout.gates\W+answers, ?errors, ?latency\W?$`, `rollout.resources\W+true`} {

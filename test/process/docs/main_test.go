@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// announceRoot tells the test cache the working directory. The cache misses the change in TestMain, and would
-// otherwise watch the wrong files and report a stale pass.
+// announceRoot tells the test cache the working directory. The cache misses the os.Chdir in TestMain, and would otherwise watch
+// the wrong files and report a stale pass.
 func announceRoot(t *testing.T) {
 	t.Helper()
 

@@ -25,7 +25,7 @@ func TestReadmeShowsCode(t *testing.T) {
 	}
 }
 
-// "make browser" runs this program.
+// The guide must show the files of examples/chat unchanged, because "make browser" tests those files.
 func TestLiveGuideShowsTheChat(t *testing.T) {
 	for _, file := range []string{"examples/chat/main.go", "examples/chat/page.html"} {
 		if !strings.Contains(read(t, "docs/guides/live.md"), read(t, file)) {

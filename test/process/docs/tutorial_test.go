@@ -24,8 +24,8 @@ func TestTutorial(t *testing.T) {
 	runPage(t, withFreePorts(t, withDefaultAddrs(read(t, "docs/tutorial.md"))))
 }
 
-// TestProductionGuide runs that guide on the two releases of the tutorial. It departs from the text only in using
-// shorter stages and a loopback network of its own.
+// TestProductionGuide runs docs/guides/production.md on the two releases of the tutorial. It departs from the text only in
+// using shorter stages and a loopback network of its own.
 func TestProductionGuide(t *testing.T) {
 	t.Parallel()
 

@@ -46,7 +46,7 @@ func (f failure) outage(t *testing.T, lines ...[]string) time.Duration {
 	caller.warmUp(t)
 	longest := caller.call(t, 5*time.Second, pause)
 
-	time.Sleep(time.Second + rand.N(time.Second)) // any phase of renewals and heartbeats
+	time.Sleep(time.Second + rand.N(time.Second)) // the failure may fall at any point between renewals and heartbeats
 
 	if f.restarts {
 		victim.Kill()
@@ -58,7 +58,7 @@ func (f failure) outage(t *testing.T, lines ...[]string) time.Duration {
 	return longest()
 }
 
-// median measures the failure repeatedly.
+// median measures the outage of the failure repeatedly, and returns the median.
 func (f failure) median(t *testing.T, version string, line []string) time.Duration {
 	t.Helper()
 
@@ -73,7 +73,8 @@ func (f failure) median(t *testing.T, version string, line []string) time.Durati
 	return (outages[(*kills-1)/2] + outages[*kills/2]) / 2
 }
 
-// TestOutages measures both versions side by side. It fails on a failed call or a lost write, never on a time.
+// TestOutages measures the outages of the baseline and the current version side by side. It fails on a failed call or a lost
+// write, never on a duration.
 //
 //nolint:tparallel // the measurement must not overlap another test
 func TestOutages(t *testing.T) {
@@ -100,7 +101,7 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// No call fails and no write is lost if some voters know neither the setting nor early elections.
+// No call fails and no write is lost if some voters run a version that has neither --failover-after nor early elections.
 //
 //nolint:tparallel // the measurement must not overlap another test
 func TestMixedVersions(t *testing.T) {

@@ -88,7 +88,8 @@ func form(t *testing.T, diskless bool, lines ...[]string) []member {
 	return members
 }
 
-// call makes a node call its counters for a period. The result waits for the end, and returns the longest call.
+// call makes a node call its counters for a period. The returned function waits for the period to end, and returns the duration
+// of the longest call.
 func (m member) call(t *testing.T, period, pause time.Duration) func() time.Duration {
 	t.Helper()
 

@@ -44,7 +44,7 @@ func (m member) throttle(t *testing.T) string {
 	return dir
 }
 
-// With the shortest setting, nodes whose callers exhaust their CPU limits do not fail over.
+// With the shortest failover time, nodes whose callers exhaust their CPU limits do not fail over.
 func TestThrottled(t *testing.T) {
 	line := program(t, "current", short)
 	members := form(t, false, line, line, line)

@@ -15,7 +15,7 @@ import (
 	"github.com/segue-cluster/segue/test/canary"
 )
 
-// Segue 0.3.0 compares answers, but knows neither sampled turns nor trials that create a process.
+// Segue 0.3.0 compares answers, but knows neither sampled turns nor replays that create a process.
 func TestAnswersAreComparedWithSegue030(t *testing.T) {
 	const service = "./test/process/gates/testdata/pure"
 

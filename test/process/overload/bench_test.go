@@ -23,11 +23,11 @@ type load struct {
 	*world
 	sync.WaitGroup
 
-	timeout time.Duration // after which a client hangs up
+	timeout time.Duration // a client cancels its call after this time
 	keys    int
 }
 
-// offer returns which calls succeed. Read that only after Wait.
+// offer starts calls at a fixed interval, and returns a slice that records which of them succeed. Read the slice only after Wait.
 func (l *load) offer(every, length time.Duration) []bool {
 	answered, began := make([]bool, length/every), time.Now()
 
@@ -64,7 +64,7 @@ func BenchmarkBurst(b *testing.B) {
 		after := l.offer(calm, length/2)
 		l.Wait()
 
-		recovered := 0 // the call from which every second has 99% of successes
+		recovered := 0 // the index of the call from which at least 99% succeed in every second
 
 		for i := range after {
 			if second := after[i:min(i+int(time.Second/calm), len(after))]; successes(second) < 0.99*float64(len(second)) {

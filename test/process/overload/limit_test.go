@@ -18,7 +18,7 @@ import (
 
 const limitMiB = 192
 
-// confine fails the test if a process exceeds the limit. Where it may create a cgroup, the kernel enforces that too.
+// confine fails the test if a process exceeds the memory limit. If the test may create a cgroup, the kernel also enforces the limit.
 func confine(tb testing.TB, p *fleet.Process) {
 	tb.Helper()
 
@@ -73,7 +73,7 @@ func joinCgroup(pid int) (string, error) {
 	return dir, errors.Join(set("memory.limit_in_bytes", limitMiB<<20), set("cgroup.procs", pid))
 }
 
-// numberAfter returns 0 if the file or the label is missing.
+// numberAfter returns the number that follows a label in a file, or 0 if the file or the label is missing.
 func numberAfter(file, label string) (n int) {
 	text, _ := os.ReadFile(file)
 	_, rest, _ := strings.Cut(string(text), label)

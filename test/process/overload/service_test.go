@@ -28,9 +28,9 @@ type (
 		Scan   []byte
 		Lines  []map[string]string
 	}
-	// A shape sizes an order. Lines take about ten times as much memory decoded as encoded.
+	// A shape gives the size of an order. Lines take about ten times as much memory decoded as encoded.
 	shape struct{ Bytes, Lines int }
-	// A notice takes the printer until a given time.
+	// A notice keeps a printer busy until the given time.
 	notice struct {
 		Until time.Time
 		Text  string

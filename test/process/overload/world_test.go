@@ -25,8 +25,8 @@ type world struct {
 	fleet    *fleettest.Fleet
 	client   *http.Client
 	mirrored bool
-	nodes    []*fleet.Node // the running ones
-	writes   []int         // by order
+	nodes    []*fleet.Node // the running nodes
+	writes   []int         // the number of acknowledged writes to each order
 }
 
 func newWorld(tb testing.TB, nodes int) *world {
@@ -48,7 +48,7 @@ func newWorld(tb testing.TB, nodes int) *world {
 	return w
 }
 
-// start sets GOMEMLIMIT as the chart does. The timeouts allow for a busy machine.
+// start starts a node, with GOMEMLIMIT set as the Helm chart sets it. The timeouts allow for a busy machine.
 func (w *world) start(n *fleet.Node, release string, flags ...string) {
 	var seeds []string
 
@@ -94,7 +94,8 @@ func (w *world) deploy(nodes int) {
 	}
 }
 
-// awaitPressure keeps creating orders, because packing may relieve a node that has refused some.
+// awaitPressure waits until the status reports memory pressure. It keeps creating orders, because packing may relieve a node
+// that has refused some.
 func (w *world) awaitPressure(of shape) {
 	fleettest.Eventually(w.t, "the status names the pressure", func() error {
 		w.spread(callers, len(w.writes), func(i int) bool { return w.writes[i] > 0 || write(w, i, "fill", of) })
@@ -186,13 +187,13 @@ func (w *world) spread(goroutines, count int, f func(i int) bool) {
 	}
 }
 
-// create makes orders until there are enough, or each caller has been refused.
+// create creates up to most orders. Each caller stops at its first refusal.
 func (w *world) create(most int, s shape) {
 	w.writes = make([]int, most)
 	w.spread(callers, most, func(i int) bool { return write(w, i, "fill", s) })
 }
 
-// readAll requires every acknowledged write.
+// readAll reads the orders, and requires that each has every acknowledged write.
 func (w *world) readAll() {
 	w.spread(callers, len(w.writes), func(i int) bool {
 		if w.writes[i] > 0 {
