@@ -124,7 +124,7 @@ func TestStopDuringSlowArrivalsLosesNothing(t *testing.T) {
 
 		var (
 			takes atomic.Int64
-			saved []weak.Pointer[string] // into the states that the checkpoint has decoded
+			saved []weak.Pointer[string] // weak pointers into the states that the checkpoint has decoded
 		)
 
 		slow := schema.Validate(func(l guestList) error {
@@ -147,7 +147,7 @@ func TestStopDuringSlowArrivalsLosesNothing(t *testing.T) {
 			return nil
 		})
 		cfg := node.Config{Name: "only", Expect: 1, Shards: 4, DataDir: t.TempDir(), Checkpoint: true, Kinds: []node.Kind{guestKind(slow)}}
-		cfg.DrainTimeout = 5 * time.Second // shorter than all arrivals take
+		cfg.DrainTimeout = 5 * time.Second // too short for all processes to arrive
 		g := governed{nodes: newNodes(t, cfg)}
 		g.n = g.Node(0)
 
@@ -185,7 +185,7 @@ func TestStopDuringSlowArrivalsLosesNothing(t *testing.T) {
 func TestRestoredBacklogLeavesSendersPacked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		type linked struct{ List *guestList } // no sweep can pack it
+		type linked struct{ List *guestList } // the pointer keeps a sweep from packing the state
 
 		const cards = 100
 

@@ -260,7 +260,7 @@ func TestFirstNodeRestartsAlone(t *testing.T) {
 
 				l.Network().Cut(l.Host("host1"), l.Host("host2"))
 				l.start(node.Config{Join: []string{}}, 1)
-				l.start(node.Config{Join: l.seeds(1)}, 3) // has no contact with the first cluster
+				l.start(node.Config{Join: l.seeds(1)}, 3) // node 3 has no contact with the first cluster
 				l.WaitReady(l.byID[1], l.byID[3])
 
 				for i := range early {
@@ -269,7 +269,7 @@ func TestFirstNodeRestartsAlone(t *testing.T) {
 
 				l.Heal()
 				l.await(1, admin.Unavailable, "formed empty", "--join "+l.Addr("host2"))
-				time.Sleep(2 * gossip.ForeignRetention) // the refusal must outlast one sighting
+				time.Sleep(2 * gossip.ForeignRetention) // the refusal must last even after gossip has forgotten the other cluster
 
 				for _, i := range []int{1, 3} {
 					l.awaitPage(l.byID[i], "/readyz", http.StatusServiceUnavailable, "a second cluster")
@@ -315,7 +315,7 @@ func TestOlderEmptyClusterYields(t *testing.T) {
 	})
 }
 
-// The first cluster is stopped for longer than it had been in use.
+// A cluster that forms while the first one is stopped yields to it, even if the stop lasts longer than the first had been in use.
 func TestClusterFormedDuringAFullStopYields(t *testing.T) {
 	t.Parallel()
 
@@ -345,7 +345,8 @@ func TestClusterFormedDuringAFullStopYields(t *testing.T) {
 	})
 }
 
-// Nodes that stop one after the other leave the only vote to the last, which returns with a wrong clock.
+// When nodes stop one after the other, the last becomes the only voter. Here it restarts with a wrong clock, and must consult
+// the clocks of the nodes that wait for it.
 func TestSoleVoterReadsTheClocksOfWaitingNodes(t *testing.T) {
 	t.Parallel()
 

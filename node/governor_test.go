@@ -26,7 +26,7 @@ type (
 	}
 	guestCount struct {
 		Invitations int
-		Packed      bool // since the previous invitation, which left spare capacity
+		Packed      bool // the state was packed since the last invitation, and so has lost its spare capacity
 	}
 )
 
@@ -54,7 +54,7 @@ func guestKind(parts ...schema.Part) node.Kind {
 		}))
 }
 
-// governed is one node with a limit of 100 MiB.
+// governed is a cluster of one node with a memory limit of 100 MiB.
 type governed struct {
 	*nodes
 
@@ -114,7 +114,7 @@ func TestGovernorPacksOnlyUnderPressure(t *testing.T) {
 			g.invite("a", invite{}, nil)
 			g.want("a", guestCount{2, true})
 			g.invite("a", invite{}, nil)
-			g.want("a", guestCount{3, false}) // it is busy
+			g.want("a", guestCount{3, false}) // a busy process is not packed
 		})
 	}
 }
@@ -179,7 +179,7 @@ func TestGovernorShrinksMailboxes(t *testing.T) {
 func TestGovernorKeepsArrivalsPacked(t *testing.T) {
 	t.Parallel()
 	runGoverned(t, guestKind(), func(g governed) {
-		const lists = 100 // enough for blocks
+		const lists = 100 // enough processes for the handoff to use blocks
 
 		for i := range lists {
 			g.invite(fmt.Sprint(i), invite{}, nil)

@@ -48,7 +48,7 @@ func TestNotify(t *testing.T) {
 	c, seed := newLoopbackNodes(t), freePort(t)
 	n := c.Launch(node.Config{Kinds: []node.Kind{counterKind()}, Join: []string{seed}, NotifySocket: socket})
 
-	// The node cannot join until its seed runs, so it cannot skip this status.
+	// The node cannot join until its seed runs, so it must report this status first.
 	hears("STATUS=the node has not joined a cluster yet", "EXTEND_TIMEOUT_USEC=15000000")
 
 	c.Launch(node.Config{Kinds: []node.Kind{counterKind()}, Join: []string{}, Bind: seed})

@@ -100,7 +100,7 @@ func TestOverloadOfGatewayByDeadOwner(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 
 		l.Partition(dead)
-		time.Sleep(6 * time.Second) // it may have been the leader
+		time.Sleep(6 * time.Second) // allows for an election, in case the partitioned node was the leader
 
 		for i := range 4 * httpapi.DefaultMaxInFlight {
 			addr := segue.Address{Kind: "counter", Key: fmt.Sprint(i)}

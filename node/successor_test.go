@@ -92,7 +92,7 @@ func TestLastHostsWaitForSuccessors(t *testing.T) {
 					wantAdd(t, last, counterOf(i), 1, 2)
 				}
 
-				cfg.Join = l.seeds(1, 2, 3) // a cached answer, which lacks the successors
+				cfg.Join = l.seeds(1, 2, 3) // as from a cached DNS answer, which lacks the successors
 				l.startPods(cfg, 4, 5, 6)
 
 				for _, n := range old {
@@ -113,7 +113,7 @@ func TestLastHostsWaitForSuccessors(t *testing.T) {
 	}
 }
 
-// The first nodes still have the votes when their successor is stopped, so they must wait for as long as it does.
+// The original nodes are still the voters when their successor is stopped, so they must wait for a new successor as long as it does.
 func TestStoppedSuccessorRenewsTheWait(t *testing.T) {
 	t.Parallel()
 
@@ -230,7 +230,7 @@ func TestClusterFormsAgainOnlyWithoutOtherNodes(t *testing.T) {
 	})
 }
 
-// The nodes of a shared store that are down hold no state.
+// With a shared store, stopped nodes hold no state, so they do not prevent new nodes from forming the cluster again.
 func TestSharedStoreFormsAgainBesideStoppedNodes(t *testing.T) {
 	t.Parallel()
 

@@ -72,8 +72,8 @@ func TestRefusedTakeoverDrains(t *testing.T) {
 	}
 }
 
-// The store of an instance that has handed over its shards is no state. That instance must not start before the one
-// that has them, however often its supervisor tries.
+// The store of an instance that has handed over its shards does not count as state. That instance must not start before the
+// instance that has the shards, however often its supervisor restarts it.
 func TestInstanceWithAnEmptiedStoreNamesItsSibling(t *testing.T) {
 	t.Parallel()
 
