@@ -100,7 +100,7 @@ func showAnswers(r *admin.Rollout, t *ownership.Table, ro *ownership.Rollout) {
 	}
 }
 
-// AcceptAnswers implements [httpapi.Pauser].
+// AcceptAnswers implements [httpapi.AdminBackend].
 func (b *Backend) AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error) {
 	retry := false
 

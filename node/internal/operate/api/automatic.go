@@ -59,7 +59,7 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 	return err
 }
 
-// RetryRollout implements [httpapi.Pauser].
+// RetryRollout implements [httpapi.AdminBackend].
 func (b *Backend) RetryRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error) {
 	retried, err := b.Hooks.Retry(ctx, revision)
 	if err == nil && !retried {

@@ -100,7 +100,7 @@ func (b *Backend) awaitApplied(ctx context.Context, index uint64, command string
 	return nil
 }
 
-// Plan implements [httpapi.Rehearser].
+// Plan implements [httpapi.AdminBackend].
 func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error) {
 	to, err := b.resolveRelease(r.To)
 	if err != nil {
@@ -112,7 +112,7 @@ func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, er
 	return awaitChecks(ctx, b.Jobs, &b.plans, r, func(ctx context.Context) (admin.Plan, error) { return b.Preflight.Plan(ctx, r) })
 }
 
-// Rehearse implements [httpapi.Rehearser].
+// Rehearse implements [httpapi.AdminBackend].
 func (b *Backend) Rehearse(
 	ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal),
 ) (admin.Rehearsal, error) {
@@ -131,7 +131,7 @@ func (b *Backend) Rehearse(
 	return result, err
 }
 
-// AllowRelease implements [httpapi.Drainer].
+// AllowRelease implements [httpapi.AdminBackend].
 func (b *Backend) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
 	to, err := b.resolveRelease(release)
 	if err != nil {

@@ -8,12 +8,12 @@ import (
 	"github.com/segue-cluster/segue/cluster/cookie"
 )
 
-// Cookies implements [httpapi.Surveyor].
+// Cookies implements [httpapi.AdminBackend].
 func (b *Backend) Cookies(ctx context.Context) admin.Cookies {
 	return cookiesOf(0, b.Cluster.Cookies(ctx))
 }
 
-// RotateCookie implements [httpapi.Surveyor].
+// RotateCookie implements [httpapi.AdminBackend].
 func (b *Backend) RotateCookie(ctx context.Context, without []segue.NodeID) (admin.Cookies, error) {
 	step, nodes, err := b.Cluster.RotateCookie(ctx, without...)
 

@@ -38,7 +38,7 @@ type bulkRun struct {
 	err    error // the first error
 }
 
-// ResolveDeadLettersInBulk implements [httpapi.DeadLetterQueue].
+// ResolveDeadLettersInBulk implements [httpapi.AdminBackend].
 func (b *Backend) ResolveDeadLettersInBulk(
 	ctx context.Context, action admin.DeadLetterAction, r admin.BulkDeadLetterRequest, progress func(admin.BulkDeadLetterResult),
 ) (admin.BulkDeadLetterResult, error) {

@@ -60,7 +60,7 @@ func listWaiting(waiting []outbox.Waiting, to *admin.DeadLetters) {
 	}
 }
 
-// DeadLetters implements [httpapi.DeadLetterQueue].
+// DeadLetters implements [httpapi.AdminBackend].
 func (b *Backend) DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cursor string) (list admin.DeadLetters, err error) {
 	from, first, err := parseDeadCursor(cursor)
 	if err != nil {
@@ -105,7 +105,7 @@ func (b *Backend) DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cur
 	return list, nil
 }
 
-// ResolveDeadLetters implements [httpapi.DeadLetterQueue].
+// ResolveDeadLetters implements [httpapi.AdminBackend].
 func (b *Backend) ResolveDeadLetters(
 	ctx context.Context, action admin.DeadLetterAction, r admin.DeadLetterRequest,
 ) (admin.DeadLetterResult, error) {

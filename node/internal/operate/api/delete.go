@@ -15,7 +15,7 @@ import (
 // deleteBatch is the number of processes that are deleted at the same time.
 const deleteBatch = 64
 
-// DeleteProcesses implements [httpapi.Repairer].
+// DeleteProcesses implements [httpapi.AdminBackend].
 func (b *Backend) DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error] {
 	if r.Process != "" {
 		return func(yield func(string, error) bool) { yield(b.deleteOne(ctx, r)) }

@@ -16,7 +16,7 @@ import (
 // OpProtection asks a node how it protects its state.
 const OpProtection = peer.Op[struct{}, forecast.Protection](peer.MethodProtection)
 
-// Forecast implements [httpapi.Monitor].
+// Forecast implements [httpapi.AdminBackend].
 func (b *Backend) Forecast(ctx context.Context) admin.LossForecast {
 	reports := map[string]*forecast.Protection{}
 	everyone := b.membersWhere(func(*ownership.Member) bool { return true })

@@ -25,7 +25,7 @@ type (
 // OpLeave makes a node drain and stop.
 const OpLeave = peer.Op[LeaveRequest, LeaveResponse](peer.MethodLeave)
 
-// Leave implements [httpapi.Operator].
+// Leave implements [httpapi.AdminBackend].
 func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	m, err := b.member(ctx, node)
 	if err != nil {
@@ -85,7 +85,7 @@ func (b *Backend) hostsBeside(node segue.NodeID) int {
 	return n
 }
 
-// ForceLeave implements [httpapi.Operator].
+// ForceLeave implements [httpapi.AdminBackend].
 func (b *Backend) ForceLeave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	before, err := b.member(ctx, node)
 	if err != nil {
@@ -103,12 +103,12 @@ func (b *Backend) ForceLeave(ctx context.Context, node segue.NodeID) (admin.Memb
 	return before, nil // the node is no longer listed
 }
 
-// Drain implements [httpapi.Operator].
+// Drain implements [httpapi.AdminBackend].
 func (b *Backend) Drain(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	return b.drain(ctx, node, true)
 }
 
-// Undrain implements [httpapi.Operator].
+// Undrain implements [httpapi.AdminBackend].
 func (b *Backend) Undrain(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	if m, err := b.member(ctx, node); err == nil && (m.Status == admin.StatusLeaving || m.Status == admin.StatusFenced) {
 		return m, fmt.Errorf("%s is stopping and cannot take shards: restart it: %w", m.Node, segue.ErrRefused)

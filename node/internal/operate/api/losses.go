@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/control"
 )
 
-// AcceptLosses implements [httpapi.Quarantine].
+// AcceptLosses implements [httpapi.AdminBackend].
 func (b *Backend) AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admin.Accepted, error) {
 	err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelAccept, "accept losses")
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/membership"
 )
 
-// Members implements [httpapi.Surveyor].
+// Members implements [httpapi.AdminBackend].
 func (b *Backend) Members(ctx context.Context) []admin.Member {
 	return membersOf(b.Cluster.Survey(ctx), b.Cluster.Counts(ctx))
 }
@@ -84,7 +84,7 @@ func leaseOf(m *membership.Member) admin.LeaseState {
 	return admin.LeaseOver
 }
 
-// Versions implements [httpapi.Surveyor]. It assumes that all nodes of a release have the same schemas, which is
+// Versions implements [httpapi.AdminBackend]. It assumes that all nodes of a release have the same schemas, which is
 // checked before each rollout.
 func (b *Backend) Versions(ctx context.Context) []admin.ReleaseVersions {
 	members, _ := b.Peers.SplitByRelease("")

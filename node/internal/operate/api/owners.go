@@ -64,7 +64,7 @@ func placementOf(t *ownership.Table, id segue.ShardID) admin.ShardState {
 	return admin.ShardOwned
 }
 
-// Place implements [httpapi.Quarantine].
+// Place implements [httpapi.AdminBackend].
 func (b *Backend) Place(addr segue.Address) (admin.Place, bool) {
 	addr, _ = b.Names.Canonical(addr)
 	p := admin.Place{Process: addr.String()}

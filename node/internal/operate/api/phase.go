@@ -57,7 +57,7 @@ func auditMessage(did, actor, reason string) string {
 	return codec.Clip(text)
 }
 
-// AbortRollout implements [httpapi.Operator].
+// AbortRollout implements [httpapi.AdminBackend].
 func (b *Backend) AbortRollout(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error) {
 	err := b.Advance(ctx, func(t *ownership.Table) (cmd ownership.RolloutAdvance, done bool, err error) {
 		if k := len(t.Rollouts); revision == 0 && k > 0 {
@@ -79,7 +79,7 @@ func (b *Backend) AbortRollout(ctx context.Context, revision segue.Revision, r a
 	return b.rollout(ctx, revision, func(ro *ownership.Rollout) bool { return ro.Back() || ro.Phase.Ended() })
 }
 
-// FinalizeRollout implements [httpapi.Operator].
+// FinalizeRollout implements [httpapi.AdminBackend].
 func (b *Backend) FinalizeRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error) {
 	err := b.Advance(ctx, func(t *ownership.Table) (cmd ownership.RolloutAdvance, done bool, err error) {
 		if ro, ok := t.Rollout(revision); ok && ro.Bake > 0 && (ro.Phase == ownership.Finalizing || ro.Phase == ownership.Completed) {
@@ -108,7 +108,7 @@ func (b *Backend) FinalizeRollout(ctx context.Context, revision segue.Revision) 
 	return b.rollout(ctx, revision, baked)
 }
 
-// PauseRollout implements [httpapi.Operator].
+// PauseRollout implements [httpapi.AdminBackend].
 func (b *Backend) PauseRollout(ctx context.Context, revision segue.Revision, r admin.PauseRequest) (admin.Rollout, error) {
 	var before ownership.Rollout
 
@@ -128,7 +128,7 @@ func (b *Backend) PauseRollout(ctx context.Context, revision segue.Revision, r a
 	return b.rollout(ctx, revision, func(ro *ownership.Rollout) bool { return ro.Phase == ownership.Paused || left(ro, &before) })
 }
 
-// ResumeRollout implements [httpapi.Operator].
+// ResumeRollout implements [httpapi.AdminBackend].
 func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r admin.ResumeRequest) (admin.Rollout, error) {
 	var before ownership.Rollout
 

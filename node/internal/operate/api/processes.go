@@ -15,14 +15,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
-// Keys implements [httpapi.Surveyor]. It also works on a keeper, which defines no kinds.
+// Keys implements [httpapi.AdminBackend]. It also works on a keeper, which defines no kinds.
 func (b *Backend) Keys(ctx context.Context, kindName, prefix string) iter.Seq2[string, error] {
 	addr, _ := b.Names.Canonical(segue.Address{Kind: kindName})
 
 	return b.Scanner.Keys(ctx, addr.Kind, prefix)
 }
 
-// Capture implements [httpapi.Capturer].
+// Capture implements [httpapi.AdminBackend].
 func (b *Backend) Capture(ctx context.Context, process segue.Address) (admin.Capture, error) {
 	process, k := b.Names.Canonical(process)
 	if k == nil {

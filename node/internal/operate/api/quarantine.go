@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// Quarantined implements [httpapi.Quarantine].
+// Quarantined implements [httpapi.AdminBackend].
 func (b *Backend) Quarantined() []admin.Process {
 	var list []admin.Process
 
@@ -74,7 +74,7 @@ func (b *Backend) isParked(t *ownership.Table, q *ownership.Quarantined) bool {
 	return false
 }
 
-// RetryProcess implements [httpapi.Quarantine].
+// RetryProcess implements [httpapi.AdminBackend].
 func (b *Backend) RetryProcess(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	addr, _ = b.Names.Canonical(addr)
 
@@ -141,7 +141,7 @@ func (b *Backend) find(ctx context.Context, addr segue.Address) (p admin.Process
 	return p, at, err
 }
 
-// ResetProcess implements [httpapi.Quarantine].
+// ResetProcess implements [httpapi.AdminBackend].
 func (b *Backend) ResetProcess(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	addr, _ = b.Names.Canonical(addr)
 	b.Unblock.PrepareReset(ctx, addr)

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Raft implements [httpapi.Voting].
+// Raft implements [httpapi.AdminBackend].
 func (b *Backend) Raft(ctx context.Context) (admin.Raft, error) {
 	servers, err := b.Cluster.Servers(ctx)
 	if err != nil {
@@ -68,7 +68,7 @@ func (b *Backend) Raft(ctx context.Context) (admin.Raft, error) {
 	return r, nil
 }
 
-// TransferLeader implements [httpapi.Voting].
+// TransferLeader implements [httpapi.AdminBackend].
 func (b *Backend) TransferLeader(ctx context.Context, to segue.NodeID) (admin.Raft, error) {
 	if err := b.Cluster.TransferLeader(ctx, to); err != nil {
 		return admin.Raft{}, err
@@ -77,7 +77,7 @@ func (b *Backend) TransferLeader(ctx context.Context, to segue.NodeID) (admin.Ra
 	return b.Raft(ctx)
 }
 
-// RemoveServer implements [httpapi.Voting].
+// RemoveServer implements [httpapi.AdminBackend].
 func (b *Backend) RemoveServer(ctx context.Context, node segue.NodeID) (admin.Raft, error) {
 	if err := b.Cluster.RemoveServer(ctx, node); err != nil {
 		return admin.Raft{}, err
@@ -86,7 +86,7 @@ func (b *Backend) RemoveServer(ctx context.Context, node segue.NodeID) (admin.Ra
 	return b.Raft(ctx)
 }
 
-// Recover implements [httpapi.Voting].
+// Recover implements [httpapi.AdminBackend].
 func (b *Backend) Recover(ctx context.Context, req admin.RecoverRequest) (admin.Recovery, error) {
 	plan, err := b.Cluster.Recover(ctx, req.Lost, req.Force)
 	if err != nil {

@@ -25,7 +25,7 @@ var conditions = map[image.Condition]admin.Condition{
 	image.Poisoned: admin.ConditionPoisoned, image.Parked: admin.ConditionParked, image.Staged: admin.ConditionStaged,
 }
 
-// GetProcess implements [httpapi.Repairer].
+// GetProcess implements [httpapi.AdminBackend].
 func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error) {
 	process, _ = b.Names.Canonical(process)
 
@@ -89,12 +89,12 @@ func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref
 	return nil, err
 }
 
-// PutProcess implements [httpapi.Repairer].
+// PutProcess implements [httpapi.AdminBackend].
 func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error) {
 	return b.edit(ctx, process, r.State, operator.Repair{Schema: r.SchemaVersion, Tag: r.ETag, Force: r.Force, DryRun: r.DryRun})
 }
 
-// PatchProcess implements [httpapi.Repairer].
+// PatchProcess implements [httpapi.AdminBackend].
 func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
 	res, err := b.edit(ctx, process, r.Patch, operator.Repair{Patch: true, Tag: r.ETag, DryRun: r.DryRun})
 	if errors.Is(err, segue.ErrBadRequest) && !wiretext.IsInvalidState(err.Error()) { // the owner cannot decode the request
@@ -204,7 +204,7 @@ func (b *Backend) explainRepair(process segue.Address, err error) error {
 	return err
 }
 
-// CallProcess implements [httpapi.Repairer]. It needs the type of the reply, to mask its fields.
+// CallProcess implements [httpapi.AdminBackend]. It needs the type of the reply, to mask its fields.
 func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error) {
 	process, k := b.Names.Canonical(process)
 	if k == nil {

@@ -109,7 +109,7 @@ func ledgerOf(l *ownership.Ledger) admin.Ledger {
 	return out
 }
 
-// StartRollout implements [httpapi.Operator].
+// StartRollout implements [httpapi.AdminBackend].
 func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro admin.Rollout, err error) {
 	var (
 		repeated bool
@@ -217,7 +217,7 @@ func (b *Backend) enableOptions(ctx context.Context, r *admin.StartRequest, req 
 	return nil
 }
 
-// UndoRollout implements [httpapi.Operator].
+// UndoRollout implements [httpapi.AdminBackend].
 func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.Rollout, error) {
 	var (
 		req rollout.Request

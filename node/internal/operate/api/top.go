@@ -51,7 +51,7 @@ func (b *Backend) ServeRank(ctx context.Context, r *RankRequest) (*RankResponse,
 	return a, err
 }
 
-// Top implements [httpapi.Monitor].
+// Top implements [httpapi.AdminBackend].
 func (b *Backend) Top(ctx context.Context, window time.Duration, limit int) admin.Top {
 	t, request := admin.Top{WindowMS: window.Milliseconds()}, &RankRequest{Window: window, Limit: limit}
 

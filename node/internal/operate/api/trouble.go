@@ -91,7 +91,7 @@ func (b *Backend) ServeFaults(ctx context.Context, _ *struct{}) (*turnstats.Faul
 	return b.Stats.ScanFaults(), nil
 }
 
-// Trouble implements [httpapi.Monitor].
+// Trouble implements [httpapi.AdminBackend].
 func (b *Backend) Trouble(ctx context.Context) (t admin.Trouble) {
 	t.Errors = askEach(ctx, b.Peers, b.hosts(), troubleTimeout, OpFaults,
 		&struct{}{}, func(node string, r *turnstats.FaultReport) {

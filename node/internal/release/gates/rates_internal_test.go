@@ -179,7 +179,7 @@ func hotfix(over time.Duration) change {
 	}
 }
 
-// TestRates measures the rates that docs/guides/gates.md publishes.
+// TestRates measures the rates that docs/internals/gates.md publishes.
 func TestRates(t *testing.T) {
 	t.Parallel()
 
