@@ -150,12 +150,12 @@ func (t *ReplyCache) WithoutLog() Table {
 	return table
 }
 
-// Admission is a reply table's decision on a request.
-type Admission uint8
+// Decision is a reply table's decision on a request.
+type Decision uint8
 
 // The decisions on a request.
 const (
-	AdmitRun       Admission = iota // never seen: run it
+	AdmitRun       Decision = iota // never seen: run it
 	AdmitDuplicate                  // the client's last one: answer it from the table
 	AdmitStale                      // older than the client's last request
 	AdmitGap                        // an earlier request is missing: retry later
@@ -165,7 +165,7 @@ const (
 
 // Admit decides about a numbered request; for a duplicate it returns the
 // entry. See docs/internals/records.md.
-func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Admission, *Entry) {
+func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Decision, *Entry) {
 	if i := t.find(r.Client); i >= 0 {
 		e := &t.entries[i]
 

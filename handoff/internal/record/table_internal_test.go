@@ -33,7 +33,7 @@ func TestTableAdmits(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		r    Request
-		want Admission
+		want Decision
 	}{
 		"the last one":                {Request{Client: lane(1), N: 5, Base: 5}, AdmitDuplicate},
 		"the next one":                {Request{Client: lane(1), N: 6, Base: 6}, AdmitRun},

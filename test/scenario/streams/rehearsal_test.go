@@ -53,7 +53,7 @@ func TestPresenceTimerBlocksNoRelease(t *testing.T) {
 	}
 }
 
-func TestLargeRoomsGetASampleOfTheTrials(t *testing.T) {
+func TestLargeRoomsGetASampleOfTheReplays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const rooms, inFull = 64, 16
