@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -40,7 +39,7 @@ func kind[S any](k *schema.Kind[S], cents func(*S) *int64) node.Kind {
 
 	return node.NewKind(k, node.On("deposit", func(t *node.Turn, s *S, m amount) (amount, error) {
 		if delay > 0 {
-			clock.Pause(t.Context(), delay)
+			sleep(t.Context(), delay)
 		}
 
 		if rand.IntN(100) < failPercent {
@@ -81,7 +80,7 @@ func run(ctx context.Context) error {
 
 	for range 8 {
 		go func() {
-			for os.Getenv("TRAFFIC") != "" && clock.Pause(ctx, 18*time.Millisecond) {
+			for os.Getenv("TRAFFIC") != "" && sleep(ctx, 18*time.Millisecond) {
 				_, _ = node.Ask[amount](ctx, n, fmt.Sprint("account/", rand.IntN(2000)), "deposit", amount{1}) // the gates count failures
 			}
 		}()
@@ -94,5 +93,16 @@ func main() {
 	if err := run(context.Background()); err != nil { //nolint:forbidigo // this is main
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1) //nolint:forbidigo // this is main
+	}
+}
+
+// sleep waits for d, and reports false if ctx ends first. This program is also compiled in the sources of released
+// versions, so it imports no internal package.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }

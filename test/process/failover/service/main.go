@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -40,7 +39,7 @@ func call(ctx context.Context, n *node.Node, counts []int, period, pause time.Du
 		addr := fmt.Sprintf("counter/%d-%d", os.Getpid(), i)
 
 		group.Go(func() error {
-			for time.Now().Before(end) && clock.Pause(ctx, rand.N(2*pause+1)) {
+			for time.Now().Before(end) && sleep(ctx, rand.N(2*pause+1)) {
 				began := time.Now()
 				counts[i]++
 
@@ -113,5 +112,16 @@ func main() {
 	if err := run(context.Background()); err != nil { //nolint:forbidigo // this is main
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1) //nolint:forbidigo // this is main
+	}
+}
+
+// sleep waits for d, and reports false if ctx ends first. This program is also compiled in the sources of released
+// versions, so it imports no internal package.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
