@@ -47,7 +47,7 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 		return err
 	}
 
-	st, ready, standby := d.join(from, hello)
+	st, ready, standby := d.join(from, hello, speaks(conn, standbyCommitVersion))
 	st.drained = func() { d.drained(hello.Shards) }
 	st.compares.Store(speaks(conn, frame.CompareVersion))
 
@@ -150,7 +150,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello f
 // join links the replicas of a session to a new stream, and returns the shards that are ready to receive. It skips
 // a shard that already has a stream for the session, or whose log does not show the session as opened by that
 // peer. An unlogged pairing needs no log entry; standby reports whether the session is such a pairing.
-func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []segue.ShardID, standby bool) {
+func (d *Driver) join(from Peer, hello frame.HelloBody, standbyCommits bool) (st *stream, ready []segue.ShardID, standby bool) {
 	st = newStream(nil)
 
 	d.mu.Lock()
@@ -172,7 +172,7 @@ func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []seg
 				standby = true
 
 				if s.links[hello.Session] == nil &&
-					protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, out) {
+					protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, standbyCommits, out) {
 					s.links[hello.Session] = st
 				}
 			}

@@ -15,7 +15,8 @@ import (
 // until the outcome is known, and are retried after an error.
 type Switcher interface {
 	// Switch assigns the target of a pairing as the mirror of shards, ends their current
-	// mirrors, and then opens the pairing. It reports for which shards it is open.
+	// mirrors, and then opens the pairing. It reports for which shards the log has opened it, even if it has
+	// ended since.
 	Switch(ctx context.Context, s Session, shards []MirroredShard) (opened []bool, err error)
 	// Adopt makes this node, a standby with a complete copy, the owner of a shard whose fenced owner has no heir.
 	// It records no loss, and returns nil once the shard has left the given epoch.
@@ -35,6 +36,9 @@ type MirroredShard struct {
 // 15 s. If the standby is dead, the leader has stopped assigning it by then, so the old mirror is not ended
 // because of it.
 const maxStandbyAttempts = 4
+
+// standbyCommitVersion is the first protocol version whose owners expect that a standby may commit its pairing.
+const standbyCommitVersion = 9
 
 var errNoStandby = errors.New("the target runs a version of Segue that cannot be a standby")
 

@@ -50,7 +50,7 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 		// The epoch predates a recovery from quorum loss, which may have dropped an entry that ended the mirror.
 		// The mirror's copy may therefore be stale.
 		return absent
-	case !member || m.Storage() != o.known.Storage: // a copy is complete only beside the store that it was made with
+	case !member || m.Storage() != o.known.Storage: // a copy is complete only with the type of storage that the shard had
 		return absent
 	case d.t.Awaited(m.Node):
 		return awaited
@@ -70,7 +70,8 @@ func (d *decider) standings(o *orphan) (own, mirrored coverage.Standing) {
 	return d.ev.Members[o.Owner].Offer.Standings[o.id], d.ev.Members[o.known.FormerMirror].Offer.Standings[o.id]
 }
 
-// mirrorIsBetter compares the two copies. An owner's node that describes none runs an older version, and keeps its shard.
+// mirrorIsBetter reports whether the former mirror's copy is better than the owner's. If the owner's node reports no
+// standing, it runs an older version of Segue and keeps its shard.
 func (d *decider) mirrorIsBetter(o *orphan) bool {
 	own, mirrored := d.standings(o)
 	_, described := d.ev.Members[o.Owner].Offer.Standings[o.id]
@@ -78,9 +79,10 @@ func (d *decider) mirrorIsBetter(o *orphan) bool {
 	return described && mirrored.Better(own)
 }
 
-// mayBeOutdone reports whether the owner's offer waits for that of a former mirror with the given prospect. A copy that
-// lacks writes waits as long as the mirror may return. Any other waits only for a mirror that has just restarted or, if
-// it is doubtful, for a standby that may adopt the shard.
+// mayBeOutdone reports whether the owner's offer must wait for that of a former mirror with the given prospect. If the
+// owner's copy is known to lack writes and the mirror's is not partial, it waits as long as the mirror may return. A
+// final copy never waits. Any other waits up to ReleaseWait, for a mirror that has just restarted or, if the copy is
+// doubtful, for a standby that may adopt the shard.
 func (d *decider) mayBeOutdone(o *orphan, mirrored prospect) bool {
 	own, _ := d.standings(o)
 	if own.Lacking && !o.known.PartialMirror {
@@ -92,8 +94,9 @@ func (d *decider) mayBeOutdone(o *orphan, mirrored prospect) bool {
 	return (mirrored == announced || adoptable) && !own.Final && o.known.Orphaned < d.ev.ReleaseWait
 }
 
-// noteUncompared records the position from which the owner or the former mirror resumes, since the other may return
-// with a later one. A final copy has all acknowledged writes, and a doubtful one records a loss, which keeps the other.
+// noteUncompared records the position from which the owner or the former mirror resumes, because the other node may
+// return with a later one. A final copy needs no note, because it has all acknowledged writes. Neither does a doubtful
+// copy: serving it records a loss, for which the other node retains its copy.
 func (d *decider) noteUncompared(o *orphan, node segue.NodeID) {
 	own, described := d.ev.Members[node].Offer.Standings[o.id]
 	if !described || own.Final || own.Doubtful || o.known.FormerMirror.IsZero() {
@@ -110,7 +113,7 @@ func (d *decider) noteUncompared(o *orphan, node segue.NodeID) {
 	d.resumed[inc][o.id] = notes.LastWrite(own.Position)
 }
 
-// admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's.
+// admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's copy.
 func (d *decider) admitsMirror(o *orphan, own prospect) bool {
 	var stated coverage.Coverage
 	if _, mirrored := d.standings(o); mirrored.Doubtful || o.known.PartialMirror {

@@ -113,8 +113,9 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 	return cmds
 }
 
-// Learners returns the serving targets of a member's open pairings. One that replaces a mirror has every acknowledged
-// write, and commits its pairing when it has lost the source. It must get the time to do so before the [Aborts].
+// Learners returns the serving targets of a member's open pairings. A target that replaces a mirror has every
+// acknowledged write, and commits its pairing itself when it loses the source. The leader must give it time to do so
+// before proposing the [Aborts].
 func Learners(t *ownership.Table, source segue.NodeID) (targets []ownership.Member) {
 	for _, s := range t.All() {
 		if x := &s.Session; x.Pair && x.From == source && t.Serves(x.To, x.ToInc) && !slices.Contains(targets, t.Members[x.To]) {
@@ -125,8 +126,9 @@ func Learners(t *ownership.Table, source segue.NodeID) (targets []ownership.Memb
 	return targets
 }
 
-// EndHandoffs is [ownership.Table.AbortHandoffs] for a member that gets no lease any more. The Resume among those
-// commands voids its former mirrors, so it is then suspended again, with the note that makes them valid.
+// EndHandoffs is like [ownership.Table.AbortHandoffs] for a member that gets no more leases. Those commands include a
+// Resume, which invalidates the former mirrors of the member's shards. EndHandoffs therefore suspends the member again
+// and writes [notes.Unserved], which makes them valid again.
 func EndHandoffs(t *ownership.Table, node segue.NodeID) []ownership.Command {
 	m, cmds := t.Members[node], t.AbortHandoffs(node)
 	if len(cmds) == 0 || !m.Suspended {

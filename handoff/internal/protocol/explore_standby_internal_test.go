@@ -20,7 +20,8 @@ import (
 type trioPlan struct {
 	writes  int
 	faults  int
-	kinds   string            // A B C crash, l a stream breaks, d C drains and undrains, o the owner gives up
+	kinds   string            // A B C crash, l a stream breaks, d C drains and undrains, o the owner gives up, r it repeats Open
+	hasty   bool              // the owner withdraws after any refused Open, even if an earlier one was logged
 	born    bool              // the process does not exist at first
 	blocks  bool              // the process may be copied in a block
 	storage ownership.Storage // of all nodes, with sync durability
@@ -317,9 +318,10 @@ func (w *trio) steps() []trioStep {
 			}
 
 			if !w.commit(cmds[0]) && cmds[0].Type() == ownership.TypeOpen {
-				w.withdraws = true
+				w.withdraws = w.withdraws || w.top().Shards[0].LastSession < s.ID || w.plan.hasty
 			}
 		})
+		fault(cmds[0].Type() == ownership.TypeOpen, "r", func(w *trio) { w.commit(cmds[0]) }) // the answer is lost
 	}
 
 	row := t.Shards[0]
@@ -337,7 +339,7 @@ func (w *trio) receive(x int, f frame.Frame) {
 
 	w.on(x, func(r *Replica, at Moment, out *Effects) {
 		if f.Kind == frame.KindHello {
-			if !StandBy(r, w.session(), out) {
+			if !StandBy(r, w.session(), true, out) {
 				w.broken[1], w.flight[1] = true, [2][]frame.Frame{}
 			}
 		} else if !r.Frame(&f, at, out) {

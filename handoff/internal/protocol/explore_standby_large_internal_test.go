@@ -14,6 +14,8 @@ func exploreLargeStandby(t *testing.T) {
 		trioPlan{writes: 2, faults: 1, kinds: "ABCldo", born: true},
 		trioPlan{writes: 1, faults: 2, kinds: "Ao"},
 		trioPlan{writes: 1, faults: 2, kinds: "Ad"},
+		trioPlan{writes: 1, faults: 2, kinds: "lr"},
+		trioPlan{hasty: true, writes: 1, faults: 2, kinds: "lr"},
 		trioPlan{off: ruleSealBinds, writes: 1, faults: 2, kinds: "Ao"},
 		trioPlan{off: ruleStandDown, writes: 1, faults: 2, kinds: "Ad"},
 	)

@@ -15,7 +15,7 @@ func exploreTrios(t *testing.T, plans ...trioPlan) {
 		states, violation := exploreTrio(&p)
 		t.Logf("%+v: %d states", p, states)
 
-		if (violation != "") != (p.off != 0 || p.mutate != nil) {
+		if (violation != "") != (p.off != 0 || p.mutate != nil || p.hasty) {
 			t.Errorf("%+v: want a violation exactly if a rule is off, got: %s", p, violation)
 		}
 	}

@@ -61,7 +61,7 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 		return
 	}
 
-	p.bytes = 0 // the pairing sent them
+	p.bytes = 0 // the pairing already sent the record, so this cutover counts no bytes
 	r.send(frame.Frame{Kind: frame.KindSwapBack, Process: p.addr, Ver: p.ver, Idle: r.idleAtCutover(p)}, out)
 	r.delegate(p, out)
 }

@@ -26,6 +26,7 @@ type replacement struct {
 	phase    replacementPhase
 	epoch    segue.Epoch // the shard's epoch when the replacement began
 	confirms int         // owner: the standby's confirmations, first of CLOSE and then of Open
+	commits  bool        // standby: it may commit the pairing for a failed owner
 }
 
 // unlogged reports whether the replica's session is a pairing that its log does not show yet.
@@ -124,7 +125,7 @@ func (r *Replica) appliedUnlogged(at Moment, out *Effects) {
 	case !r.owner():
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRecovered})
 		r.forget(out)
-	case v.Session.ID == r.session.ID:
+	case v.Session.ID == r.session.ID, v.MirrorSession == r.session.ID: // a snapshot may skip to the standby's commit
 		r.switched(at, out)
 	case v.Session.ID != 0 || v.Epoch != r.replacement.epoch:
 		Withdraw(r, r.session.ID, at, out)
@@ -164,8 +165,10 @@ func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
 	r.repair(at, out)
 }
 
-// StandBy makes this node the standby of an owner whose session is not in the log.
-func StandBy(r *Replica, s view.Session, out *Effects) bool {
+// StandBy makes this node the standby of an owner whose session is not in the log. The standby commits the pairing
+// for a failed owner only if commits is set: an owner of Segue 0.5.0 or earlier that misses that commit can take the
+// pairing for refused, and go on without its new mirror.
+func StandBy(r *Replica, s view.Session, commits bool, out *Effects) bool {
 	v := &r.view
 	if v.Owner != s.From || v.Session.ID != 0 || s.ID <= v.LastSession || v.MirrorSession == 0 || v.Mirror == r.cfg.Self {
 		return false
@@ -181,7 +184,7 @@ func StandBy(r *Replica, s view.Session, out *Effects) bool {
 		return false
 	}
 
-	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch}
+	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch, commits: commits}
 	r.lastUnlogged = max(r.lastUnlogged, s.ID)
 	r.enter(s, out)
 
@@ -232,7 +235,8 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	case v.Epoch != r.replacement.epoch:
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
-		r.replacement, r.target.upToDate = replacement{}, true
+		r.target.upToDate = r.replacement.commits
+		r.replacement = replacement{}
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.claim(out)
 	case v.Session.ID != 0, v.MirrorSession == 0 && v.AssignedMirror != r.cfg.Self && r.holds(ruleStandDown):

@@ -13,7 +13,7 @@ type target struct {
 	rostered bool            // the roster is complete
 	whole    bool            // the source has sent every process
 	upToDate bool            // this node has every acknowledged write
-	claimed  bool            // this node has proposed the outcome itself, see [Replica.claim]
+	claimed  bool            // this node has proposed the session's Commit or Abort itself; see [Replica.claim]
 	came     Tally           // counts the processes that were cut over
 
 	// Data that has arrived ahead of the cutover of its processes.

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -43,6 +44,69 @@ func TestOwnerWithStoreDiesDuringAMirrorSwitch(t *testing.T) {
 func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 
+	x := beginSwitch(t, c, s.leads)
+	time.Sleep(s.delay)
+
+	if !s.restarts {
+		c.Partition(x.owner)
+	}
+
+	c.Kill(x.owner)
+
+	if s.restarts {
+		c.Launch(x.configs[x.owner.Name().String()])
+	}
+
+	if s.lags {
+		time.Sleep(5 * time.Millisecond) // the standby learns that its stream is lost
+		c.Partition(x.standby)
+		c.Advance(3500 * time.Millisecond)
+		c.Heal()
+	}
+
+	expectCount(t, x.mirror, "get", 1)
+	c.Advance(time.Second)
+
+	if losses, err := x.mirror.Admin().Losses(t.Context()); err != nil || len(losses) > 0 {
+		t.Errorf("losses = %+v, %v; want none", losses, err)
+	}
+}
+
+// The owner is cut off between any two entries of the switch, and returns before its lease ends. The standby may have
+// committed the pairing meanwhile, and then must not stay the mirror without the writes that follow.
+func TestOwnerMissesTheCommitOfItsStandby(t *testing.T) {
+	for delay := 8 * time.Millisecond; delay < 16*time.Millisecond; delay += time.Millisecond / 2 {
+		t.Run(delay.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := testcluster.New(t, testcluster.Config{Latency: time.Millisecond})
+				x := beginSwitch(t, c, false)
+				time.Sleep(delay)
+
+				host := func(n *testcluster.Node) *memnet.Host { return c.Host(x.configs[n.Name().String()].Name) }
+				c.Network().Cut(host(x.owner), host(x.mirror))
+				c.Network().Reject(host(x.owner), host(x.standby))
+				time.AfterFunc(2500*time.Millisecond, c.Heal)
+
+				expectCount(t, x.owner, "add", 2)
+				c.Advance(10 * time.Second)
+				c.Partition(x.owner)
+				c.Kill(x.owner)
+				expectCount(t, x.mirror, "get", 2)
+			})
+		})
+	}
+}
+
+// A mirrorSwitch is a cluster of three nodes in which the owner of the only shard has just sealed a standby's copy.
+type mirrorSwitch struct {
+	owner, mirror, standby *testcluster.Node
+
+	configs map[string]node.Config // by the node's name
+}
+
+func beginSwitch(t *testing.T, c *testcluster.Cluster, ownerLeads bool) mirrorSwitch {
+	t.Helper()
+
 	sealed := make(chan struct{}, 16)
 	configs := map[string]node.Config{}
 
@@ -61,7 +125,7 @@ func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
 	c.Advance(5 * time.Second)
 	expectCount(t, c.Node(0), "add", 1)
 
-	if !s.leads { // the first node leads, and owns the shard
+	if !ownerLeads { // the first node leads, and owns the shard
 		if _, err := c.Node(0).Admin().Drain(t.Context(), c.Node(0).Name().String()); err != nil {
 			t.Fatal(err)
 		}
@@ -76,8 +140,8 @@ func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
 	c.Advance(5 * time.Second)
 
 	owners, err := c.Node(0).Admin().Owners(t.Context(), admin.OwnerFilter{})
-	if err != nil || owners[0].Mirror == "" || (owners[0].Owner == c.Node(0).Name().String()) != s.leads {
-		t.Fatalf("owners = %+v, %v; want a mirrored shard whose owner leads: %t", owners, err, s.leads)
+	if err != nil || owners[0].Mirror == "" || (owners[0].Owner == c.Node(0).Name().String()) != ownerLeads {
+		t.Fatalf("owners = %+v, %v; want a mirrored shard whose owner leads: %t", owners, err, ownerLeads)
 	}
 
 	named := func(id string) *testcluster.Node {
@@ -93,31 +157,8 @@ func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
 	go mirror.Admin().Drain(t.Context(), owners[0].Mirror)
 
 	<-sealed
-	time.Sleep(s.delay)
 
-	if !s.restarts {
-		c.Partition(owner)
-	}
-
-	c.Kill(owner)
-
-	if s.restarts {
-		c.Launch(configs[owner.Name().String()])
-	}
-
-	if s.lags {
-		time.Sleep(5 * time.Millisecond) // the standby learns that its stream is lost
-		c.Partition(standby)
-		c.Advance(3500 * time.Millisecond)
-		c.Heal()
-	}
-
-	expectCount(t, mirror, "get", 1)
-	c.Advance(time.Second)
-
-	if losses, err := mirror.Admin().Losses(t.Context()); err != nil || len(losses) > 0 {
-		t.Errorf("losses = %+v, %v; want none", losses, err)
-	}
+	return mirrorSwitch{owner: owner, mirror: mirror, standby: standby, configs: configs}
 }
 
 func expectCount(t *testing.T, n *testcluster.Node, message string, want int64) {

@@ -23,6 +23,10 @@ var _ handoff.Arbiter = (*Arbiter)(nil)
 
 // Open implements [handoff.Arbiter].
 func (a *Arbiter) Open(ctx context.Context, s handoff.Session, shards []handoff.ShardEpoch) ([]bool, error) {
+	return a.each(ctx, openCommand(s, shards))
+}
+
+func openCommand(s handoff.Session, shards []handoff.ShardEpoch) ownership.Open {
 	cmd := ownership.Open{
 		Session: s.ID, From: s.From.Node, FromInc: s.From.Inc, To: s.To.Node, ToInc: s.To.Inc, Bake: s.Bake, Pair: s.Pair,
 	}
@@ -30,7 +34,7 @@ func (a *Arbiter) Open(ctx context.Context, s handoff.Session, shards []handoff.
 		cmd.Shards = append(cmd.Shards, ownership.ShardEpoch(e))
 	}
 
-	return a.each(ctx, cmd)
+	return cmd
 }
 
 // Commit implements [handoff.Arbiter].

@@ -44,7 +44,29 @@ func (a *Arbiter) Switch(ctx context.Context, s handoff.Session, shards []handof
 		}
 	}
 
-	return a.Open(ctx, s, epochs)
+	return a.openPairing(ctx, s, epochs)
+}
+
+// openPairing proposes the Open of a standby's pairing, and reports for which shards the log has it. A refusal does not
+// tell: an earlier attempt whose answer was lost may have opened the pairing, and the standby may have committed it. If
+// the owner then stopped waiting for the standby, the mirror would lack acknowledged writes.
+func (a *Arbiter) openPairing(ctx context.Context, s handoff.Session, shards []handoff.ShardEpoch) ([]bool, error) {
+	r, err := a.Cluster.Propose(ctx, openCommand(s, shards))
+	if err != nil {
+		return nil, err
+	}
+
+	logged := make([]bool, len(shards))
+
+	err = a.Cluster.Until(ctx, func(t *ownership.Table) bool {
+		for i, at := range shards {
+			logged[i] = t.Shards[at.Shard].LastSession >= s.ID
+		}
+
+		return t.Index >= r.Index
+	})
+
+	return logged, err
 }
 
 // Adopt implements [handoff.Switcher].
