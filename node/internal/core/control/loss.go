@@ -20,8 +20,8 @@ type Member interface {
 	Until(ctx context.Context, holds func(*ownership.Table) bool) error
 }
 
-// RecordLoss proposes a loss until the local table has it. A fenced node gives up: the shard's next owner reports what
-// it lacks.
+// RecordLoss proposes a loss until the local table has it. It stops if this node is fenced, because the shard's next owner
+// reports the missing state itself.
 func RecordLoss(ctx context.Context, m Member, l handoff.Loss) error {
 	node, inc := m.ID(), m.Inc()
 
@@ -51,7 +51,7 @@ func RecordLoss(ctx context.Context, m Member, l handoff.Loss) error {
 
 		recorded := false
 
-		m.Table(func(t *ownership.Table) { // an operator may have accepted it already
+		m.Table(func(t *ownership.Table) { // an operator may have accepted the loss already
 			recorded = slices.ContainsFunc(t.Losses, func(l ownership.Loss) bool { return l.Index == r.Index })
 		})
 

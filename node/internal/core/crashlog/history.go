@@ -24,7 +24,7 @@ const MaxDurableCrashes = 5
 // result, but without a mirror another crash would lose that owner's state.
 const MirrorWait = 5 * time.Second
 
-// Orphaned is stored in place of a [History] if the sender's node died, perhaps of the message.
+// Orphaned is stored in place of a [History] if the sender's node crashed, possibly because of the message.
 const Orphaned = "orphaned"
 
 // A History lists the owners that a request may have crashed. The sender of a message records it in its
@@ -84,7 +84,7 @@ func (c *History) Undecided(t *ownership.Table) bool {
 	return false
 }
 
-// Decode returns what the sender of a message has noted.
+// Decode returns the history that the sender of a message has stored in a note.
 func Decode(note []byte) (c History) {
 	switch {
 	case len(note) == 0:

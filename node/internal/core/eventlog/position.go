@@ -32,8 +32,8 @@ const anchorBit = 1 << 63
 // with a query's answer are, because that answer depends on the whole state and not only on the log.
 func (p Position) Anchored() bool { return p.Epoch&anchorBit != 0 }
 
-// Toggle anchors a plain position to a generation, or makes an anchored one plain. If the generations of the two
-// steps differ, the result is not part of any log. An anchored position thus needs no further field, which Segue
+// Toggle anchors a plain position to a generation, or makes an anchored one plain. A position that is anchored with one
+// generation and made plain with another belongs to no log. The generation therefore needs no field of its own, which Segue
 // 0.4.0 would refuse in a cursor.
 func (p Position) Toggle(generation uint64) Position {
 	return Position{Epoch: p.Epoch ^ (generation | anchorBit), Number: p.Number}

@@ -28,7 +28,7 @@ func (x *Codec) NewBlockEncoder(k *Kind, to Audience) BlockEncoder {
 // Encode returns a member that is valid until the next call. It modifies the timers. It reports
 // false if the process has more than a member can hold, or cannot be encoded.
 func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Contents, bool) {
-	defer c.keepPacked(c.encoded) // a conversion decodes it
+	defer c.keepPacked(c.encoded) // a conversion decodes a packed state, so pack it again
 
 	if !c.Is(Live) || c.large != nil || len(c.Outbox()) > 0 || c.HasShelf() || e.to.Restarts(c.Addr.Kind) || c.loadFor(e.to) != nil {
 		return handoff.Contents{}, false

@@ -100,7 +100,7 @@ func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env 
 
 // seal builds every record of a [Content]. If p is nil, the record has the whole state.
 func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.Sealed, error) {
-	defer c.keepPacked(c.encoded) // a conversion decodes it
+	defer c.keepPacked(c.encoded) // a conversion decodes a packed state, so pack it again
 
 	// The record of an unreadable state is passed on unchanged, unless an assembler still holds its containers' entries.
 	if err := c.loadFor(to); err != nil && (!c.Is(Parked) || c.Assembling()) {

@@ -26,7 +26,7 @@ type Kind struct {
 	lazy      bool          // an encoded state can be validated without decoding it
 	plain     bool          // the state is not just scalars, and encoding and decoding it loses no field and runs no custom codec
 	validates bool          // decoding runs application code, such as an invariant
-	Stamped   bool          // its processes have each [Stamp]
+	Stamped   bool          // the kind's processes carry every [Stamp]
 }
 
 const maxCompactBytes = 256

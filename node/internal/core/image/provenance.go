@@ -9,7 +9,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extProvenance is the note with a [Provenance]. Its name is stored, and has the prefix of a [Stamp] for the same reason.
+// extProvenance is the note with a [Provenance]. Its name is stored. It has the prefix of timers' periods, as a [Stamp]
+// does, because Segue 0.4.0 does not passivate a process with any other unknown note.
 const extProvenance = "period/\x00provenance"
 
 // A Provenance names the copy from which the state of a process stems. Each process of a retained copy has one, and so
@@ -21,14 +22,14 @@ type Provenance struct {
 	// Holder had the copy in memory, or was the last owner to write to the store. It is 0 if unknown.
 	Holder segue.Incarnation `msgpack:"h,omitempty"`
 
-	// These are zero in a retained copy. A version is kept instead of a flag, so that a write counts even if it is made
-	// by a version of Segue that does not know the note.
+	// Epoch and Untouched are zero in a retained copy. Untouched is a version instead of a flag, so that a write is detected
+	// even if it is made by a version of Segue that does not know this note.
 
-	Epoch     segue.Epoch `msgpack:"e,omitempty"` // in which the process resumed
-	Untouched uint64      `msgpack:"u,omitempty"` // the version at which it still has the state of the copy
+	Epoch     segue.Epoch `msgpack:"e,omitempty"` // the epoch in which the process resumed
+	Untouched uint64      `msgpack:"u,omitempty"` // the version at which the process still has the copy's state
 }
 
-// LogID identifies a generation of a cluster. Only within one can positions be compared.
+// LogID identifies a generation of a cluster. Positions are comparable only within one generation.
 func LogID(cluster [16]byte, generation uint64) uint64 {
 	return binary.BigEndian.Uint64(cluster[8:]) + generation
 }
@@ -43,7 +44,7 @@ const (
 	Conflicting                 // each may have a write that the other lacks
 )
 
-// Against compares a process, which has this provenance and now the given version, with a retained one.
+// Against compares a running process, which has provenance p and version ver, with its state in a retained copy.
 func (p *Provenance) Against(saved *Provenance, ver uint64) Standing {
 	sameLog := p.Log == saved.Log
 	ordered := sameLog && p.Position.Known() && saved.Position.Known()
@@ -85,8 +86,8 @@ func (p *Provenance) encode() []byte {
 	return b
 }
 
-// trace returns the provenance of a record that has a version in a copy. A state that was not written since it resumed
-// from an earlier copy is only as new as that one.
+// trace returns the provenance of a record that has version ver in the copy from. A state that was not written since it
+// resumed from an earlier copy keeps the provenance of that copy.
 func trace(r *handoff.Record, ver uint64, from Provenance) *Provenance {
 	if earlier := ProvenanceOf(r.Ext); earlier != nil && earlier.Untouched == ver {
 		return &Provenance{Log: earlier.Log, Position: earlier.Position, Ver: earlier.Ver, Holder: earlier.Holder}
@@ -118,7 +119,8 @@ func ResumeSaved(r *handoff.Record, epoch segue.Epoch, ver uint64) {
 	}
 }
 
-// Maintained notes that the turn which follows a version has left the state and the timers alone.
+// Maintained records that the turn after version ver changed neither the state nor the timers, so that the [Provenance] does
+// not count the turn as a write.
 func (c *Content) Maintained(ver uint64) {
 	if p := ProvenanceOf(c.Notes()); p != nil && p.Untouched == ver {
 		p.Untouched++

@@ -18,14 +18,14 @@ type Snapshot struct {
 	root    *buffer       // the encoded fields outside containers
 	entries *section.Past // nil if the state has no containers
 	err     error         // why root is incomplete
-	sent    []byte        // a whole record, instead of the other fields
+	sent    []byte        // a whole record from [Snapshot.Reuse]; if set, the other fields are unused
 }
 
 // Taken reports whether the snapshot holds a state.
 func (s *Snapshot) Taken() bool { return s.root != nil || s.sent != nil }
 
-// Reuse copies the record that the turn's patch will build on, which costs less than to encode a large state
-// again. It reports false if there is none.
+// Reuse takes the snapshot by copying the record that the turn's patch will build on, which is cheaper than encoding a large
+// state again. It reports false if there is no such record.
 func (s *Snapshot) Reuse(x *Codec, turn *handoff.Effect) bool {
 	s.sent = x.bases.clone(turn.Process, turn.Link, turn.Ver)
 

@@ -81,7 +81,7 @@ func (x *Codec) exchange(k *Kind, r *handoff.Record, writer span) bool {
 		return false
 	}
 
-	if own.Writer.precedes(k.span) || k.span.precedes(own.Writer) { // a third major version, for which no room is left
+	if own.Writer.precedes(k.span) || k.span.precedes(own.Writer) { // a third major version, but a record holds only two
 		if !disposal.Judge(disposal.Evidence{Copy: own.describe(), Consented: x.consented(k, r, own.Writer)}).Valid() {
 			return false
 		}
@@ -136,7 +136,7 @@ type Shelved struct {
 	Copy    disposal.Copy
 }
 
-// Shelved reads the shelf. Without one, the result is an empty copy.
+// Shelved describes the state of another major version that the process keeps on its shelf. Without a shelf, the result is an empty copy.
 func (c *Content) Shelved() (Shelved, error) {
 	s, err := entry[shelf](&handoff.Record{Ext: c.Notes()}, handoff.ExtShelf)
 	if err != nil {

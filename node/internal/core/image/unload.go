@@ -5,7 +5,7 @@ import "github.com/segue-cluster/segue/internal/wire"
 // Limits of the states that [Content.Unload] encodes.
 const (
 	maxUnloadedValues  = 8192    // values in a state; bounds how long the next call waits for decoding
-	maxReclaimedValues = 1 << 18 // the same under memory pressure
+	maxReclaimedValues = 1 << 18 // replaces maxUnloadedValues under memory pressure
 	minUnloadedParts   = 4       // heap objects in a state; with fewer, the garbage collector gains nothing
 	// This limit, in bytes of text per heap object, excludes states that are mostly text. They cost the garbage
 	// collector little, and other processes may share their strings, so that encoded copies would take more

@@ -29,7 +29,7 @@ type State struct {
 	Restoring atomic.Bool // a checkpoint is being restored: nothing is served or received
 
 	AwaitsSuccessor atomic.Bool // the drain does not give up for lack of a host
-	LastHost        atomic.Bool // it awaits a successor and no other host stays, so clients have nowhere else to go
+	LastHost        atomic.Bool // the node awaits a successor and no other host stays, so clients have no alternative
 
 	driver atomic.Pointer[handoff.Driver]
 }

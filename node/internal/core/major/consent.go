@@ -57,7 +57,7 @@ type crossing struct {
 	latest   bool     // no other rollout follows
 	active   bool
 	reverted bool // the release from before the rollout is in service
-	asked    bool // it has ended as an operator asked it to
+	asked    bool // the rollout has ended as an operator requested
 }
 
 func crossingOf(t *ownership.Table, r notes.Restart) crossing {

@@ -16,7 +16,7 @@ const (
 	Full       Level = 85 // new processes are refused, and all outboxes push back
 	Congested  Level = 90 // mailboxes shrink, and one state is decoded at a time
 	Strained   Level = 94 // states that would stay decoded are not decoded, so that the others can still be written
-	Exhausted  Level = 95 // calls that write or decode are refused; the rest is the reserve
+	Exhausted  Level = 95 // calls that write or decode are refused; the remaining memory is a reserve
 	Critical   Level = 98 // messages that lengthen a long outbox are delayed
 )
 

@@ -13,7 +13,7 @@ func DeriveSoftLimit() error { return deriveSoftLimit(automemlimit.FromCgroup) }
 
 func deriveSoftLimit(container automemlimit.Provider) error {
 	limit, err := container()
-	limited := err == nil // it fails without cgroups, and without a limit
+	limited := err == nil // the provider fails if there is no cgroup, or the cgroup has no limit
 
 	if !limited || debug.SetMemoryLimit(-1) < unlimited {
 		return nil

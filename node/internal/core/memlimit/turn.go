@@ -25,11 +25,12 @@ type Turn struct {
 	Cause   Cause
 	Outbox  int  // undelivered messages of the process
 	Decodes int  // estimated size of the decoded state, in bytes; 0 if nothing is decoded
-	Message bool // the turn takes a message out of another outbox
-	Repacks bool // that memory can be freed after the turn
+	Message bool // the turn delivers a message from another process's outbox
+	Repacks bool // the decoded state can be freed after the turn
 }
 
-// refusedFrom returns the level at which a turn is refused, whatever it decodes. Messages are left to [growth].
+// refusedFrom returns the level from which a turn is refused regardless of how much it decodes, and whether there is such a
+// level. Sent messages have none, because [growth] limits them.
 func (t Turn) refusedFrom() (level Level, ever bool) {
 	switch {
 	case t.Cause == Write && t.Outbox >= longOutbox:
@@ -56,7 +57,7 @@ func (t Turn) fits(u Usage, decoding int64) bool {
 	switch {
 	case decoding > 0:
 		return false
-	case u.Level() < Full: // whatever the estimate, which could otherwise lock a large process out for good
+	case u.Level() < Full: // ignore the estimate, which could otherwise block a large process forever
 		return true
 	case t.Repacks:
 		return u.Level() < Exhausted || t.Cause == Delivery

@@ -256,7 +256,8 @@ type Contention struct {
 	Tail time.Duration
 }
 
-// slowdowns returns a measure for each edge from least on, which tolerates a rise of share.
+// slowdowns returns a latency measure for each histogram edge that is at least the duration least. Each measure tolerates a
+// rise of share in the fraction of slow runs.
 func slowdowns(factor int, least time.Duration, share float64, cpu Contention) (measures []measure) {
 	shift := edgesPerDoubling * (bits.Len(uint(factor)) - 1)
 

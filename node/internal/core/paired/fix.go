@@ -36,7 +36,7 @@ func (c *Comparison) fixes(routes bool) bool {
 	}
 
 	old := proportion{control.actual.share(failed), control.actual.Runs()}
-	// A release that rejects nearly every call instead is no fix.
+	// Count rejections beyond a majority as failures: a release that rejects nearly every call has fixed nothing.
 	now := proportion{next.actual.share(failed) + max(next.actual.share(rejected)-majority, 0), next.actual.Runs()}
 	// The moved shards must have failed too. Otherwise the new release may just have received the healthy ones.
 	before := proportion{next.expected.share(failed), next.actual.Runs()}

@@ -20,7 +20,7 @@ const settledBaseline = 100
 type handler struct {
 	route bool // it is an HTTP route
 
-	oldFaults, faults Faults // on the old release since its nodes started, and on the new one
+	oldFaults, faults Faults // on the old release since its nodes started, and on the new release
 
 	baseline  Shards // runs on the old release
 	pooled    Counts // the sum of baseline over all shards
@@ -70,7 +70,7 @@ func (h *handler) advance(former, next Runs) {
 	h.oldFailed = h.oldFailed || control.actual.at(failed) > 0
 	h.oldFaults, h.faults = h.oldFaults.plus(former.Faults), h.faults.plus(next.Faults)
 
-	// Once a route's clients are split between the releases, those that remain no longer represent them all.
+	// Once a route's clients are split between the releases, the old release's clients are no longer a representative baseline.
 	split := h.route && h.total.Runs()+moved.actual.Runs() > 0
 
 	// Leave the sample out of the baseline if the old release's failures have jumped. Such an outage would make

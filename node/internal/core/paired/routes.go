@@ -8,7 +8,7 @@ import (
 // An HTTP route is compared like a handler, with groups of paths in place of shards. It has wider limits, because
 // more than its own code decides its outcome.
 const (
-	routePrefix = "/" // begins no name of a kind; part of the wire format
+	routePrefix = "/" // no kind's name begins with it; part of the wire format
 
 	// A route's duration includes the calls that it makes, to which a rollout adds network round trips.
 	minSlowRoute   = 20 * time.Millisecond

@@ -29,7 +29,7 @@ func (e PendingError) Error() string { return string(e) }
 
 const errChecking PendingError = "checking whether this release can take the cluster's state"
 
-// A Waiver holds the peers' reasons to admit a release regardless of the check. It is part of the wire format.
+// A Waiver holds the peers' reasons to let a node become ready regardless of the check. It is part of the wire format.
 type Waiver struct {
 	Allowed bool `msgpack:"a"` // an operator has allowed the release
 	Reader  bool `msgpack:"r"` // the release can read state that is parked at the peer
@@ -124,7 +124,7 @@ func (l *Latch) Allowed(release string) bool {
 // Open opens the latch without a check.
 func (l *Latch) Open() { l.update(func() { l.closed = nil }) }
 
-// Run checks until the release is admitted or ctx is done. The node must be a member. Once the release is known to
+// Run checks until the node may become ready or ctx is done. The node must be a member. Once the release is known to
 // be compatible, Run polls review, if not nil, until review gives no reason to keep the node unready. Automatic
 // rollouts use this to delay readiness.
 func (l *Latch) Run(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
@@ -244,14 +244,14 @@ func (l *Latch) reject(ctx context.Context, reason string) {
 	}
 }
 
-// A checker is the state of [Latch.Run].
+// A checker holds the state of one call of [Latch.Run].
 type checker struct {
 	latch   *Latch
 	self    segue.NodeID
 	cluster Cluster
 
 	nextAsk, nextCheck time.Time
-	reader             bool // admitted only because it can read parked state
+	reader             bool // the release passed only because it can read parked state
 	consent            bool // Consent of the latest waiver
 }
 

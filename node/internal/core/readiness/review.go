@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A Hold keeps a compatible release unready. The zero Hold admits it.
+// A Hold keeps a compatible release unready. The zero Hold lets it become ready.
 type Hold struct {
 	Reason   string
 	Rejected bool   // only an operator or another deployment can end the hold
@@ -33,7 +33,7 @@ func (l *Latch) Held() bool {
 	return l.hold.Reason != "" && l.closed != nil
 }
 
-// await waits until review admits the release or an operator allows it. It reports false if ctx
+// await waits until review returns no hold or an operator allows the release. It reports false if ctx
 // ends first.
 func (l *Latch) await(ctx context.Context, c Cluster, review func() Hold) bool {
 	for nextAsk := time.Now(); !l.Allowed(l.release); {
