@@ -2,8 +2,9 @@ package host
 
 import "github.com/segue-cluster/segue/handoff"
 
-// admitArrival reports whether a throttled task starts now. A turn never waits for other arrivals, because its process
-// could neither serve nor be saved meanwhile. It ends at once instead, and a task that does wait starts another.
+// admitArrival reports whether a throttled task starts now. A turn never waits for other arrivals, because its process could
+// neither serve nor be saved meanwhile. Instead the turn ends at once without effect, and a restore task waits in the queue
+// and then starts a new turn.
 func (h *Host) admitArrival(t *task) bool {
 	p, e := t.works[0].p, &t.works[0].effect
 	if e.Kind != handoff.EffectRun {
@@ -19,7 +20,7 @@ func (h *Host) admitArrival(t *task) bool {
 
 		h.driver.Ran(p.shard, p.Addr, e.Turn, new(noop()))
 
-		again := h.work.task() // it takes the place of t in Host.working
+		again := h.work.task() // the new task replaces t in Host.working
 		again.throttled = true
 		again.add(p, &handoff.Effect{Kind: handoff.EffectRestore})
 

@@ -35,7 +35,7 @@ type builtin struct {
 	timer   bool
 	codec   handoff.Codec // the codec that the body must have
 	access  Access
-	upkeep  bool                    // it writes, but changes neither the state nor the timers
+	upkeep  bool                    // the turn writes, but changes neither the state nor the timers
 	in      image.Condition         // the conditions in which the turn may run
 	defined func(k *kind.Kind) bool // whether a kind has this turn; nil for all kinds, even unknown ones
 	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran

@@ -17,7 +17,7 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 		saved, err = h.copyImage(e)
 	} else {
 		p := h.proc(e)
-		if p.State == nil { // encoding may decode it, and all states together might not fit
+		if p.State == nil { // encoding may decode a packed state, and all decoded states might not fit in memory
 			defer p.Repack()
 		}
 
@@ -44,7 +44,7 @@ func (h *Host) ExportCopy(e *handoff.Effect) (checkpoint.Process, error) {
 func (h *Host) copyImage(e *handoff.Effect) (_ image.Image, err error) {
 	record := e.Record
 
-	if p, _ := h.procs[e.Shard].Get(e.Process); record.Bytes == nil || (p != nil && p.Assembling()) { // it builds on chunks
+	if p, _ := h.procs[e.Shard].Get(e.Process); record.Bytes == nil || (p != nil && p.Assembling()) { // the record builds on chunks
 		record = handoff.Sealed{Ver: e.Ver}
 
 		record.Bytes, err = h.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, h.self)

@@ -137,7 +137,8 @@ func (x Process) Adopt(r *handoff.Record) {
 	p.opaque = p.opaque && x.Effect.Mode == handoff.Exec
 }
 
-// DropShelf deletes the shelf, given a proof and its timers. Those that hold a message for a retry become dead letters.
+// DropShelf deletes the shelved state if the proof is valid. Of the shelf's timers, which the caller passes, those that hold
+// a message for a retry become dead letters.
 func (x Process) DropShelf(proof disposal.Proof, timers []handoff.Timer) {
 	if !proof.Valid() {
 		return

@@ -77,7 +77,7 @@ func (h *Host) RunOnCopy(c *Copy) CopyResult {
 	return res
 }
 
-// ReplayContext returns a context whose calls are refused, and a function that reports whether there was one.
+// ReplayContext returns a context whose calls are refused, and a function that reports whether a call was attempted.
 func ReplayContext(ctx context.Context, addr segue.Address) (_ context.Context, called func() bool) {
 	s := &callScope{addr: addr, replay: true}
 

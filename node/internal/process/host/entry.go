@@ -42,7 +42,7 @@ func (p *Entry) Unopened() (bytes int, ok bool) {
 // Size estimates the encoded size of the process, from up to the given number of values of its state. It reports
 // false while a worker is merging chunks or deltas.
 func (p *Entry) Size(samples int) (bytes int, ok bool) {
-	const timerBytes = 32 // without its ID and message
+	const timerBytes = 32 // encoded size of a timer without its ID and message
 
 	if in := p.in; in != nil {
 		if !in.idle() {

@@ -74,11 +74,11 @@ type Host struct {
 	inspections inspections
 	withheld    kind.Withholdings
 
-	// Stopping is set once the node drains to exit. It then gives up the states that cannot be encoded.
+	// Stopping is set once the node drains to exit. The host then gives up the states that cannot be encoded.
 	Stopping atomic.Bool
 	work     *workers
 	arrivals throttle.Queue[*task] // bounds the goroutines of a takeover or restore
-	excess   throttle.Queue[*task] // turns beyond that bound, which only postpone themselves
+	excess   throttle.Queue[*task] // turns that exceed the limit of arrivals, and only postpone themselves
 }
 
 // Hooks connect a host to the components above it. They are set before the first effect.

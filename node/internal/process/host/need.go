@@ -2,14 +2,14 @@ package host
 
 import "github.com/segue-cluster/segue/handoff"
 
-// A Need says what a turn does with the state of its process.
+// A Need says what a turn requires of the state of its process.
 type Need uint8
 
 // The needs.
 const (
-	NeedHandler Need = iota // application code gets it
-	NeedBuiltin             // a built-in turn gets it
-	NeedCheck               // it must be readable, but may stay packed
+	NeedHandler Need = iota // application code uses the state
+	NeedBuiltin             // a built-in turn uses the state
+	NeedCheck               // the state must be readable, but may stay packed
 )
 
 // onlyArrives reports whether a turn does no more than open and check what has arrived for p.
@@ -24,13 +24,13 @@ func (p *process) need(b *builtin, e *handoff.Effect) Need {
 	case b == nil || b.name == arrivalTimer:
 		return NeedHandler
 	case (b.name == SentMessage || b.name == AttemptMessage) && p.in == nil && p.ready() && !p.HasContainers():
-		return NeedCheck // a backlog must not decode its senders, which may never be packed again
+		return NeedCheck // working off an outbox must not decode the sender, which might never be packed again
 	}
 
 	return NeedBuiltin
 }
 
-// admitTurn asks [Hooks].AdmitTurn.
+// admitTurn returns the error of [Hooks].AdmitTurn for a turn. It schedules a refused timer to fire again.
 func (h *Host) admitTurn(p *process, b *builtin, e *handoff.Effect) error {
 	if h.AdmitTurn == nil || p.kind == nil {
 		return nil

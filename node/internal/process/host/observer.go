@@ -22,7 +22,7 @@ type Observer struct {
 	// Succeeded or Failed is called when a handler, loader or activation hook has run, before the reply is sent.
 	Succeeded func(shard segue.ShardID, id kind.FuncID)
 	Failed    func(shard segue.ShardID, id kind.FuncID, text string, declared bool)
-	// Panicked is called in addition if the cause was a panic. That of Init is attributed to the handler.
+	// Panicked is called in addition if the cause was a panic. A panic of Init is attributed to the handler.
 	Panicked func(id kind.FuncID, text string)
 	// Unserved is called when the turn of a call was refused, and its handler has neither succeeded nor failed.
 	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)

@@ -297,7 +297,7 @@ func (h *Host) evict(p *process) {
 	}
 }
 
-// RetireAll retires every resident and admits no more.
+// RetireAll retires every resident and accepts no more.
 func (h *Host) RetireAll() {
 	for i := range h.residents {
 		s := &h.residents[i]

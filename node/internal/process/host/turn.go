@@ -40,7 +40,7 @@ type turnExtras struct {
 	set  map[string]*timerRequest // timers set in this turn; nil for a canceled one
 	more int                      // net change in the number of timers once the field set is applied
 
-	margin  clustertime.Margin // of Turn.now
+	margin  clustertime.Margin // the uncertainty of Turn.now
 	scope   *callScope         // nil until it is asked for
 	refused error              // fails a query that called End or Cancel, which return no error
 }

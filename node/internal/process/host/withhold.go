@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
-// Withhold replaces the withholding of a cause, which is nil for none. Timers that came due meanwhile fire.
+// Withhold sets the withholding for a cause, or ends it if w is nil. Timers that came due during the previous one fire.
 func (h *Host) Withhold(cause kind.Cause, w *kind.Withholding) {
 	if h.withheld[cause].Swap(w) == nil {
 		return

@@ -166,8 +166,8 @@ func mayPatch(p host.Process, s *shownState, tag string) error {
 	return survivesReload(p)
 }
 
-// survivesReload refuses a state in which [reload] would change fields that a patch does not name. Other faults of the
-// state pass, because the patch may repair them.
+// survivesReload returns an error if [reload] would change fields of the state that a patch does not name. It ignores other
+// faults of the state, because the patch may repair them.
 func survivesReload(p host.Process) error {
 	b, err := p.Kind().State.Encode(p.State)
 	if err == nil {

@@ -20,7 +20,7 @@ const (
 	firstExpansion   = 8       // assumed ratio of decoded to encoded size, until a state of the kind was measured
 	readingEvery     = 32      // without pressure, one in this many turns takes a memory reading
 	processBytes     = 1 << 10 // the entries and the cached reply of a process
-	largeState       = 1 << 20 // decoded bytes; packing more on arrival would lengthen the pause
+	largeState       = 1 << 20 // decoded bytes; a larger state is packed on arrival only under pressure, as that lengthens the pause
 )
 
 func footprint(state any) int { return wire.Footprint(state, footprintSamples) }
@@ -57,8 +57,8 @@ func NewLimiter(memory *memlimit.Governor, kinds map[string]*kind.Kind) *Limiter
 	return l
 }
 
-// Limits returns a function like usual, except that mailboxes shrink while the node is congested. Requests that are
-// queued already stay.
+// Limits wraps usual, which returns the limits of a kind, so that mailboxes shrink while the node is congested. Requests
+// that are already queued stay.
 func (l *Limiter) Limits(usual func(string) *handoff.Limits) func(string) *handoff.Limits {
 	return func(name string) *handoff.Limits {
 		if l.memory.Level() >= memlimit.Congested && l.kinds[name] != nil {
@@ -88,7 +88,8 @@ func (l *Limiter) AdmitTurn(x host.Process, need host.Need) error {
 	turn.Repacks = need == host.NeedCheck || k.staysSmall()
 	turn.Message = x.Effect.Request.Want == host.WantNothing
 
-	if need == host.NeedCheck && k.Activate == nil && !k.HasContainers() { // it starts the deliveries and the idle expiry that free memory
+	// A turn that only checks the state counts as a delivery, because it starts the deliveries and the idle expiry that free memory.
+	if need == host.NeedCheck && k.Activate == nil && !k.HasContainers() {
 		turn.Cause, turn.Outbox = memlimit.Delivery, 0
 	}
 
@@ -169,8 +170,8 @@ func (l *Limiter) charge(c *image.Content, onlyChecked bool) int {
 	return size
 }
 
-// worthPacking applies long before the pressure does, because sweeps can pack neither the members of a block nor
-// states with pointers.
+// worthPacking reports whether to pack a state that was decoded only for a check. Packing begins well before the node is
+// under memory pressure, because sweeps can later pack neither the members of a block nor states with pointers.
 func (l *Limiter) worthPacking(c *image.Content, size int) bool {
 	from := memlimit.Sparing
 	if size > largeState {

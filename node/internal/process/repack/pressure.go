@@ -16,16 +16,17 @@ import (
 
 const (
 	pressureTick = 250 * time.Millisecond
-	// While the pressure does not rise, the next sweep waits restFactor times as long as the last one took, within
-	// these bounds. Each sweep costs the busy processes one decoding.
+	// While the pressure does not rise, the next sweep waits restFactor times as long as the last one took, within these bounds.
+	// Sweeps are spaced out because each makes the busy processes decode their states again.
 	restFactor = 20
 	minRest    = 2 * time.Second
 	maxRest    = 30 * time.Second
 
-	rise memlimit.Level = 5 // above the lowest level since the last sweep; ends the rest
+	// The next sweep starts early if usage rises this far above its minimum since the last one.
+	rise memlimit.Level = 5
 )
 
-// relieve sweeps while the node is under pressure, until ctx ends.
+// relieve packs the states of all shards in repeated sweeps while the node is under memory pressure, until ctx ends.
 func (x *Packer) relieve(ctx context.Context) {
 	select {
 	case <-x.Started:
@@ -78,8 +79,8 @@ func (x *Packer) sweep(ctx context.Context, shard segue.ShardID) {
 	}
 }
 
-// finished packs a state right after its turn, since sweeps cannot keep up with a scan of all processes. A busy
-// process stays decoded from its second turn, unless memory is nearly full.
+// finished packs a state right after its turn under high memory pressure, because sweeps cannot keep up with a client that
+// calls every process. A process that has a second turn before the next sweep stays decoded, unless memory is nearly full.
 func (x *Packer) finished(p *host.Entry) {
 	level := x.Memory.Level()
 	if level < memlimit.Urgent || !packs(p.Kind(), image.Pressure) {
@@ -94,7 +95,7 @@ func (x *Packer) finished(p *host.Entry) {
 	})
 }
 
-// reclaim packs a state unless a worker may be using it. Its shard is locked.
+// reclaim packs a state unless a worker may be using it. The caller holds the lock of its shard.
 func (x *Packer) reclaim(r *handoff.Replica, p *host.Entry) {
 	if p.Dropped() || p.Reading() || r.Works(p.Addr) || (!r.Runs(p.Addr) && !x.Host.Idle(p.Shard())) {
 		return

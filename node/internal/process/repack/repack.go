@@ -41,7 +41,7 @@ const (
 	queued  uint8 = 0x10 << iota // the process awaits a visit
 	used                         // a turn has begun since it was queued
 	visited                      // it has been found idle before, so Period applies
-	recent                       // it has had a turn under pressure since the last sweep
+	recent                       // the process has had a turn under memory pressure since the last sweep
 )
 
 // examined marks a state that a sweep need not visit, because it is packed or cannot be. Any work on the process clears it.

@@ -33,7 +33,8 @@ func Sizes(ctx context.Context, h Host, found func(addr segue.Address, bytes int
 	})
 }
 
-// pacer returns a function to call between steps of a scan. It rests as needed, and reports whether to continue.
+// pacer returns a function to call between steps of a scan. That function pauses to limit the scan's CPU use, and reports
+// whether to continue.
 func pacer(ctx context.Context) func() bool {
 	began := time.Now()
 
