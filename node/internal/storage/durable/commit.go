@@ -57,7 +57,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 	ok := w.retryStore(ctx, size, func(attempt context.Context) error {
 		attempts++
 
-		if err := w.prove(ctx, group); err != nil { // retaining a large shard may outlast an attempt
+		if err := w.prove(ctx, group); err != nil { // uses ctx, because retaining a large shard may outlast an attempt
 			return err
 		}
 

@@ -17,7 +17,7 @@ import (
 // Segue 0.4.0 and earlier change a stored shard without updating its coverage. The coverage therefore counts only if
 // every incarnation that may have written since is known to keep it. See docs/internals/admission.md.
 
-// keepsCoverage is the value of the [Writer.startKey] of such an incarnation.
+// keepsCoverage is the value of [Writer.startKey] for an incarnation that keeps the coverage up to date.
 const keepsCoverage = "c"
 
 // lookup reads a key that may be absent. A damaged key is found, without a value.
@@ -73,7 +73,8 @@ func (w *Writer) dropStaleCoverage(ctx context.Context) error {
 	return w.Store.Write(ctx, batches)
 }
 
-// readCoverage adds the stored coverage to a load, if it is current. It precedes the audit, which replaces the auditor.
+// readCoverage adds the stored coverage to a load, if it is current. It must run before the audit, which overwrites the key
+// of the shard's last auditor.
 func (w *Writer) readCoverage(ctx context.Context, load *handoff.Write, lineage *cluster.Lineage, l *handoff.Loaded) error {
 	if load.Process != (segue.Address{}) {
 		if kept, err := w.keepCoverage(ctx, load.From.Inc); !kept {
@@ -121,7 +122,7 @@ func ownedBefore(lineage *cluster.Lineage, inc segue.Incarnation) bool {
 	return inc != 0 && slices.Index(lineage.Owners[:], inc) > 0
 }
 
-// expect makes a load look for those of the quarantined processes that have not ended.
+// expect sets l.Coverage.Lacks to the named quarantined processes that have not ended, so that the load looks for them.
 func (w *Writer) expect(ctx context.Context, home segue.ShardID, names []string, l *handoff.Loaded) error {
 	l.Coverage.Lacks = nil
 

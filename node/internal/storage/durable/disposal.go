@@ -32,7 +32,8 @@ func (w *Writer) clears(j *job) bool {
 	return j.Op == handoff.WriteClear || j.Discards
 }
 
-// prove gives a proof to each job that deletes a copy. If there is none, it retains the copy first.
+// prove gives a proof of safe deletion to each job that deletes a stored copy. If the evidence is insufficient, it first
+// retains the copy in a file.
 func (w *Writer) prove(ctx context.Context, group []job) (err error) {
 	for i := 0; i < len(group) && err == nil; i++ {
 		if j := &group[i]; !j.Proof.Valid() && w.clears(j) {
@@ -44,7 +45,7 @@ func (w *Writer) prove(ctx context.Context, group []job) (err error) {
 }
 
 func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
-	if w.shared() { // it is cleared only of shards that a later owner has served without it
+	if w.shared() { // a shared store is cleared only of shards that a later owner has served without that store
 		return disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: true}}), nil
 	}
 
@@ -57,14 +58,14 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 
 	e.Copy = held
 
-	at, _ := w.lastWrite(ctx, j.Home) // without it, the other evidence decides
+	at, _ := w.lastWrite(ctx, j.Home) // if the position is unknown, the other evidence decides
 
 	w.Cluster.Table(func(t *ownership.Table) {
 		e.Successor = retain.Logged(t, j.Home)
 		e.Successor.Older = retain.Ahead(t, j.Home, held, at)
 	})
 
-	// A load makes this node the owner, without a successor. Only an operator can then give the copy up.
+	// A load makes this node the owner, so no successor has the state. Only an operator can then consent to deleting the copy.
 	e.Successor.Admitted = e.Successor.Admitted && (j.Op != handoff.WriteLoad || e.Successor.Lacks(held))
 
 	if proof := disposal.Judge(e); proof.Valid() {
@@ -75,7 +76,7 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 
 	var saved retain.Saved
 
-	if !j.exported { // a second file would lack the same processes
+	if !j.exported { // export only once: a second file would lack the same processes
 		export := func(add retain.Sink) error { return w.export(ctx, j, at, add) }
 		saved, err = w.Retainer.Save(retain.Store, w.Cluster.Inc(), shards, export)
 		j.exported = err == nil
@@ -179,7 +180,7 @@ func (w *Writer) sweepLeftovers(ctx context.Context) {
 			switch logged := retain.Logged(t, id); {
 			case t.At(id).Owner == w.Cluster.ID(), !logged.Admitted:
 				continue
-			case logged.Lossy && logged.Lacks(disposal.Copy{Since: since[id]}): // it is retained, so it needs no confirmation
+			case logged.Lossy && logged.Lacks(disposal.Copy{Since: since[id]}): // the copy gets retained, so it needs no confirmation
 				if !confirmed[id].Lossy || lossy == maxRetainedPerSweep {
 					continue
 				}

@@ -73,7 +73,8 @@ func (w *Writer) putAuditor() store.Op { return store.Put([]byte(auditorKey), w.
 
 func deleteCoverage() store.Op { return store.Delete([]byte(coverageKey)) }
 
-// putCoverage returns the operation for a [handoff.WriteCoverage]. That of a quarantined process is only whether it exists.
+// putCoverage returns the operation for a [handoff.WriteCoverage]. For a quarantined process, it records only whether the
+// process has ended.
 func (w *Writer) putCoverage(write *handoff.Write) store.Op {
 	switch {
 	case write.Process == segue.Address{}:
@@ -142,7 +143,7 @@ func putSnapshot(ops []store.Op, head, entry []byte) []store.Op {
 // clearShard removes a shard except for some processes, which are sorted.
 func clearShard(ops []store.Op, keep []segue.Address, proof disposal.Proof) []store.Op {
 	if !proof.Valid() {
-		panic("durable: deletion of a stored shard without proof") // skipping it would mix two copies
+		panic("durable: deletion of a stored shard without proof") // skipping the deletion would mix two copies
 	}
 
 	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)),

@@ -61,7 +61,7 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 	})
 }
 
-// charge tells the pacer of the processes that do not stay passive.
+// charge reports the loaded processes that stay in memory to the [memlimit.LoadPacer].
 func (w *Writer) charge(l *handoff.Loaded) {
 	for i := range l.Processes {
 		if s := &l.Processes[i]; w.Loads != nil && (!s.Dormant || s.Outdated) {
@@ -70,8 +70,9 @@ func (w *Writer) charge(l *handoff.Loaded) {
 	}
 }
 
-// restamp starts a new generation of each process that may lack acknowledged writes, because the answer with which
-// a follower began may show them. A process that is still in memory ignores its loaded record, and so is unaffected.
+// restamp starts a new generation of each process that may lack acknowledged writes, because the query result from which a
+// follower started may include those writes. A process that is still in memory ignores its loaded record, and so is
+// unaffected.
 func (w *Writer) restamp(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
 	all := l.Rewound || l.Marker == handoff.MarkerIncomplete
 
@@ -175,7 +176,7 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 	return err
 }
 
-// provesEmpty reports whether a shard may rightly be absent from the store that should have it. That takes proof that
+// provesEmpty reports whether a shard is legitimately absent from the store that should have it. That requires proof that
 // neither its previous owner nor a former cluster, which may have kept the shard elsewhere, had processes to store.
 func (w *Writer) provesEmpty(lineage *cluster.Lineage) (empty bool) {
 	if !w.shared() || (lineage.Inherited && !lineage.Unused) { // an embedded store was offered as complete

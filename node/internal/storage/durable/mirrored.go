@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
-// When an owner and its mirror end together, the leader compares their disks.
+// If an owner and its mirror stop together, the leader compares the copies in their stores. This file describes this node's copies.
 
 // mirroredBefore returns the shards that an earlier incarnation of this node mirrored for their present owners. It
 // returns nil unless the store is embedded.
@@ -52,7 +52,7 @@ func (w *Writer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
 	return nil
 }
 
-// mirrors reports whether the store has a mirror's copy of all that an incarnation of a shard's owner acknowledged.
+// mirrors reports whether the store has a mirror's copy of every write that an incarnation of a shard's owner acknowledged.
 func (w *Writer) mirrors(shard segue.ShardID, owner segue.Incarnation) bool {
 	inc := w.former.mirrored[shard]
 

@@ -29,7 +29,7 @@ type former struct {
 	incarnations []segue.Incarnation                 // earlier incarnations that used this store and may still own shards
 	shards       map[segue.ShardID]segue.Incarnation // shards that this node can resume, with their owners
 	mirrored     map[segue.ShardID]segue.Incarnation // shards that this node mirrored, with its incarnation at the time
-	standings    map[segue.ShardID]coverage.Standing // of both, in an embedded store
+	standings    map[segue.ShardID]coverage.Standing // for shards and mirrored; only in an embedded store
 	since        time.Time
 }
 

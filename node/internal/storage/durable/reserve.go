@@ -30,7 +30,7 @@ type Reserve struct {
 	warned bool // the current shortage has been logged; only Warning uses it
 }
 
-// AdmitShard returns an error once half of the reserve is used. Shards are admitted for longer than new processes,
+// AdmitShard returns an error once half of the reserve is used. Shards are accepted for longer than new processes,
 // because a stopping peer may have no other target.
 func (r *Reserve) AdmitShard() error { return r.require(2) }
 

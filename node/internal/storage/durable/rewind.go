@@ -113,13 +113,13 @@ func (w *Writer) newlyRewound(t *ownership.Table) (shards []segue.ShardID) {
 	return shards
 }
 
-// rewrite has the driver write a shard again.
+// rewrite makes the driver write a shard to the store again, and counts the repair for [Writer.confirmRepairs].
 func (w *Writer) rewrite(shard segue.ShardID) {
 	w.Lifecycle.Driver().Rewound(shard)
 	w.rewrites.Add(1)
 }
 
-// confirmRepairs reports whether the store has everything again that it had lost.
+// confirmRepairs reports whether all writes that the store had lost are stored again.
 func (w *Writer) confirmRepairs(ctx context.Context) bool {
 	begun := w.rewrites.Load()
 	if begun == 0 {

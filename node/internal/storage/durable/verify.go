@@ -78,8 +78,8 @@ func (w *Writer) flushBounded(ctx context.Context) error {
 	return w.Flush(ctx)
 }
 
-// heldVersions returns the durable processes of an owned or mirrored shard, and whether to scan its store. If most are
-// passive, it returns only those in memory.
+// heldVersions returns the versions of the durable processes of an owned or mirrored shard, and whether to scan the stored
+// shard. If most processes are passive, it returns only those in memory.
 func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
 	d := w.Lifecycle.Driver()
 	held = versions{}
@@ -173,7 +173,7 @@ func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lack
 		w.Log.ErrorContext(ctx, "the store lacks writes that the memory has; writing them again", "shard", shard, "processes", count)
 	}
 
-	if failed != nil { // no caller has seen a state that cannot be encoded
+	if failed != nil { // only a warning, because no caller has seen a state that cannot be encoded
 		w.Log.WarnContext(ctx, "failed to encode processes that are newer than their stored state", "shard", shard, "err", failed)
 	}
 

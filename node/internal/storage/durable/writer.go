@@ -54,7 +54,7 @@ type Config struct {
 
 	// FetchPassive is [Fetcher.Fetch], or nil if every process stays in memory.
 	FetchPassive func(handoff.Fetch)
-	Loads        *memlimit.LoadPacer // set with FetchPassive
+	Loads        *memlimit.LoadPacer // paces the loading of shards; set only if FetchPassive is
 }
 
 // A Writer is the [handoff.Journal] of a node. Call [Writer.Open] first.
@@ -78,15 +78,15 @@ type Writer struct {
 	binding    store.Cluster // set before ready is closed
 	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
-	rewrites   atomic.Int64 // shards whose repair has begun since the store was last whole
-	unverified atomic.Bool  // see [Writer.VerifyHeld]
+	rewrites   atomic.Int64 // shard repairs begun since the store was last confirmed complete
+	unverified atomic.Bool  // [Writer.VerifyHeld] could not compare the store with memory
 
 	// Only the committing goroutine uses the fields below.
 
 	homeTokens map[segue.ShardID]segue.Token // last known fencing tokens, for writing quarantined processes to their home shards
 	chains     map[segue.Address]*growth
 	leftovers  map[segue.ShardID]bool
-	successors chan retain.Successors // of the leftovers; empty while their owners are being asked
+	successors chan retain.Successors // the latest evidence about the leftovers' owners; empty while they are being asked
 	layouts    layouts
 
 	enrolment     []store.Op // the writes that registered this incarnation in the store
@@ -130,8 +130,8 @@ type job struct {
 
 	outdated  segue.Token // a load discards the stored shard unless the store has a higher fencing token for it
 	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this
-	blocked   uint64      // the Raft index at which retaining the copy that the job deletes first failed
-	exported  bool        // the copy that the job deletes was written to a file, as far as that was possible
+	blocked   uint64      // the Raft index at the first failure to retain the copy that the job deletes
+	exported  bool        // the readable part of the copy that the job deletes was written to a file
 	vouches   bool        // the job records that this incarnation has checked the shard for a rewind
 	enrols    bool        // the job registers this incarnation in the store again, after a rewind
 	probes    bool        // the job is a flush that also checks the store for a rewind

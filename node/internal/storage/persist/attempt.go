@@ -19,8 +19,8 @@ const restoreStall = 2 * time.Second
 // firstTurnWait is how long a restored process's first turn may take before it counts as stuck, not as decoding.
 const firstTurnWait = time.Minute
 
-// Begin resumes a restore that a crash interrupted, and keeps the node from serving until [Restorer.Finish], so
-// that this one can be repeated too. It follows [Restorer.Regroup], and precedes [Restorer.SkipTo].
+// Begin starts the restore, including one that a crash interrupted. The node does not serve until [Restorer.Finish], so that
+// the restore can be repeated after another crash. Call Begin after [Restorer.Regroup] and before [Restorer.SkipTo].
 func (r *Restorer) Begin(lc *lifecycle.State) {
 	for id := range r.Dir.Pending() {
 		var owner segue.Incarnation
@@ -39,8 +39,8 @@ func (r *Restorer) Begin(lc *lifecycle.State) {
 	r.withdrawRejoined()
 }
 
-// withdrawRejoined settles the saved processes whose quarantine has ended, and which [Restorer.Regroup] could not move
-// to their home shards. No later entry would name them, so their offer would hold back those of later incarnations.
+// withdrawRejoined settles the saved processes whose quarantine has ended, and which [Restorer.Regroup] could not move to
+// their home shards. No later log entry would name them, so offering them would block the offers of later incarnations.
 func (r *Restorer) withdrawRejoined() {
 	for id := range r.Dir.Pending() {
 		if _, apart := r.quarantined[id]; !apart && uint32(id) >= r.Cluster.Shards() {

@@ -21,7 +21,7 @@ type (
 	total[N int32 | int64] struct{ N N }
 	raise                  struct {
 		By   int64
-		Wait bool // for the site's gate
+		Wait bool // the handler blocks until site.gate is closed
 	}
 )
 

@@ -116,8 +116,8 @@ func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64
 	d.Restored(s.ID, v, &handoff.Saved{Processes: list, Coverage: kept.Stated(), Unused: r.Cluster.Lineage(s.ID).Unused})
 }
 
-// Regroup takes the quarantines from a log entry or a snapshot, and moves the checkpointed processes accordingly. It
-// precedes the other methods for those states.
+// Regroup takes the quarantines from a log entry or a snapshot, and moves the checkpointed processes accordingly. Call it
+// before passing the same states to any other method.
 func (r *Restorer) Regroup(states []cluster.ShardState, shards uint32) {
 	changed := r.quarantined == nil
 	if changed {

@@ -42,7 +42,7 @@ func (s *Service) findNewer(ctx context.Context, f *file, shards []segue.ShardID
 	var batch []*savedProcess
 
 	for p, err := range r.All() {
-		if errors.Is(err, backupfile.ErrDamaged) { // the rest is of no use to anyone
+		if errors.Is(err, backupfile.ErrDamaged) { // the rest of a damaged file cannot be restored
 			break
 		} else if err != nil {
 			return nil, err

@@ -19,7 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 
-// A file is named SOURCE-INCARNATION.N.retained. Those that differ only in N form one copy.
+// A retained file is named SOURCE-INCARNATION.N.retained. Files that differ only in N form one copy.
 const extension = ".retained"
 
 // A Source is where a copy was before it was retained.
@@ -55,7 +55,8 @@ type file struct {
 	origin backupfile.Retained // zero if the header is unreadable, so that only an operator can delete the file
 }
 
-// belongsTo reports whether the file is from the same cluster and generation. Another log says nothing about it.
+// belongsTo reports whether the file is from the same cluster and generation as here. Otherwise this cluster's Raft log is
+// no evidence about the file.
 func (f *file) belongsTo(here *backupfile.Retained) bool {
 	return f.origin.Cluster == here.Cluster && f.origin.Generation == here.Generation
 }
@@ -188,7 +189,7 @@ func (s *Service) Save(from Source, inc segue.Incarnation, shards []backupfile.R
 		saved.Path, err = s.publish(from, uint64(inc), count)
 	}
 
-	if err == nil || !s.exiting.Load() { // the memory is about to go, so the next start salvages what was written
+	if err == nil || !s.exiting.Load() { // after a failure at exit, keep the partial file for the next start to salvage
 		s.removePartial(sourceRemains())
 	}
 
@@ -214,7 +215,7 @@ func (s *Service) writePartial(header backupfile.Header, fill func(Sink) error) 
 	}
 
 	from := image.Provenance{Log: image.LogID(header.Retained.Cluster, header.Retained.Generation)}
-	if Source(header.Retained.Source) != Store { // a later incarnation retains a stored shard
+	if Source(header.Retained.Source) != Store { // a stored shard is retained by a later incarnation than its holder
 		from.Holder = segue.Incarnation(header.Retained.Incarnation)
 	}
 

@@ -76,8 +76,8 @@ func (s *Service) encode(r *handoff.Replica) (list []checkpoint.Process) {
 	return list
 }
 
-// Exit retains what a stopped node has in memory, unless the evidence lets it go. It has no time limit. If it wrote
-// a file, the error names it.
+// Exit writes the processes in a stopped node's memory to a retained copy, unless the evidence proves that they may be
+// discarded. It has no time limit. If it wrote a file, the error names the file.
 func (s *Service) Exit(e disposal.Evidence) error {
 	d := s.Lifecycle.Driver()
 	if d == nil || s.DataDir == "" {
@@ -100,7 +100,8 @@ func (s *Service) Exit(e disposal.Evidence) error {
 		saved.Path)
 }
 
-// held lists the shards with processes that no store has, in any role: the other copies may not have survived.
+// held lists the shards in memory with processes that no store has. It includes those that this node does not own, because
+// the other copies may not have survived.
 func (s *Service) held(d *handoff.Driver) (list []memoryShard) {
 	var rows segue.ShardID
 

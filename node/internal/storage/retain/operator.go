@@ -34,7 +34,7 @@ type (
 	Response struct {
 		Files   []File            `msgpack:"f"`
 		Bytes   []byte            `msgpack:"b"`
-		Shelved map[string]uint64 `msgpack:"s,omitempty"` // with the list; see Service.Shelved
+		Shelved map[string]uint64 `msgpack:"s,omitempty"` // set together with Files; see [Config].Shelved
 	}
 )
 
@@ -139,7 +139,7 @@ func (s *Service) survey(ctx context.Context) (copies []listing, all admin.Copie
 	slices.Sort(all.Unreachable)
 	rank(copies)
 
-	// The time of writing orders only copies whose positions do not.
+	// Sort by position. The time of writing decides only between copies that their positions do not order.
 	slices.SortFunc(copies, func(a, b listing) int { return cmp.Or(b.Written.Compare(a.Written), cmp.Compare(a.ID, b.ID)) })
 	newestFirst(copies, func(c *listing) positions { return c.positions })
 

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
-// positions has the shards of a file or a copy.
+// positions maps each shard of a file or a copy to its position.
 type positions map[segue.ShardID]coverage.Position
 
 func (f *File) positions() positions {
@@ -68,7 +68,7 @@ type listing struct {
 	positions positions
 }
 
-// rank states the positions of the copies, and for which shards each is the newest.
+// rank fills in the shards and positions of each copy, and the shards for which it is the newest.
 func rank(copies []listing) {
 	newest := positions{}
 

@@ -46,7 +46,7 @@ type Config struct {
 	Shelved     func() map[string]uint64 // counts the kept states of other major versions, by kind
 	// Compare asks how a running process relates to its state in a retained copy.
 	Compare func(ctx context.Context, addr segue.Address, saved *image.Provenance) (image.Standing, error)
-	// Failing is set when a fatal error ends the node. What its log shows of other copies no longer counts then.
+	// Failing is set when a fatal error ends the node. The node's Raft log then no longer counts as evidence of other copies.
 	Failing *atomic.Bool
 }
 
@@ -182,7 +182,7 @@ func idsOf(shards []backupfile.RetainedShard) (ids []segue.ShardID) {
 	return ids
 }
 
-// origin returns this node's position in the log.
+// origin returns the cluster, generation and Raft index of this node's table.
 func (s *Service) origin() (o backupfile.Retained) {
 	s.Cluster.Table(func(t *ownership.Table) {
 		o = backupfile.Retained{Cluster: t.ID, Generation: t.Generation, Index: t.Index}

@@ -23,7 +23,7 @@ const askTimeout = 3 * time.Second
 // Successors describes the copies that the present owners have, by home shard.
 type Successors map[segue.ShardID]disposal.Successor
 
-// Logged returns what the table shows of a shard's present copy. It takes a serving owner's copy for admitted.
+// Logged returns the table's evidence about a shard's present copy. It assumes that the copy of a serving owner is admitted.
 func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 	s := t.At(id)
 	if s == nil {
