@@ -38,7 +38,7 @@ type follower struct {
 	list     []Batch
 	reported error // the last error yielded; nil after a successful read
 	checked  bool  // the follower's own read has confirmed the feed's view of whether the process exists
-	awaited  bool  // the process was missing, so the follower is owed even its first event
+	awaited  bool  // the process did not exist yet, so the follower must get its events from the first
 }
 
 // next waits for items or a new error.

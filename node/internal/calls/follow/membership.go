@@ -9,8 +9,8 @@ import (
 
 type membershipRead struct{ number, membership uint64 }
 
-// Membership returns the [Batch].Membership of a process, from a read that begins after this call. Concurrent
-// callers share reads. It reports false if the read fails, or if the kind has no stream and so no such number.
+// Membership returns the [Batch].Membership of a process, from a read that begins after this call. Concurrent callers share
+// reads. It reports false if the read fails, or if the kind has no stream and therefore no membership number.
 func (s *Service) Membership(ctx context.Context, addr segue.Address) (membership uint64, known bool) {
 	k := s.Names[addr.Kind]
 	if k == nil || len(k.Streams) == 0 {

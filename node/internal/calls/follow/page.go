@@ -83,7 +83,7 @@ func streamOf(p host.Process, name string, public bool) (*kind.Stream, error) {
 	return s, p.Withheld()
 }
 
-// readPage returns anchored positions if it is given one.
+// readPage reads a page of a process's event log. If the requested position is anchored, so are the returned ones.
 func readPage(p host.Process, q *pageRequest, now time.Time) (*page, error) {
 	generation, anchored := p.Stamp(image.Generation), q.From.After.Anchored()
 	if anchored {

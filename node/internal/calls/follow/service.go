@@ -27,7 +27,7 @@ type Service struct {
 	Log     *slog.Logger
 
 	memberships     singleflight.Group
-	membershipReads atomic.Uint64 // how many have begun
+	membershipReads atomic.Uint64 // number of membership reads that have begun
 
 	mu    sync.Mutex // guards the field below
 	feeds map[Topic]*feed

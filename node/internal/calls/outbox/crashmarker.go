@@ -101,6 +101,6 @@ func (m *CrashMarker) Close() {
 
 	if m.file != nil {
 		_ = m.file.Close()
-		_ = os.Remove(m.file.Name()) //nolint:forbidigo // it holds no state; if it stays, the stop counts as a crash
+		_ = os.Remove(m.file.Name()) //nolint:forbidigo // the marker holds no state; if it stays, the stop counts as a crash
 	}
 }

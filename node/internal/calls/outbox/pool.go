@@ -28,8 +28,8 @@ func (p *pool) add(task func(context.Context)) {
 	wake.Signal(p.wake)
 }
 
-// next returns a task for a new goroutine, or for one that has finished a task. It returns nil if there is no task
-// or no room.
+// next returns a task for a new goroutine, or for one that has finished a task. It returns nil if there is no task, or if
+// the pool is at its limit.
 func (p *pool) next(finished bool) (task func(context.Context)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

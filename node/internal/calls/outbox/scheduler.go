@@ -41,8 +41,8 @@ type Scheduler struct {
 
 // A schedule determines when the next [worker.pass] begins.
 type schedule struct {
-	due      time.Time     // since when a pass has been queued or running; otherwise zero
-	ended    time.Time     // of the last pass
+	due      time.Time     // when the pending or running pass was queued; zero if there is none
+	ended    time.Time     // when the last pass ended
 	pause    time.Duration // the backoff after a failed pass; otherwise 0
 	notified bool          // the outbox may have grown since it was listed
 	timer    *time.Timer
@@ -58,7 +58,7 @@ func NewScheduler(svc *Service) *Scheduler {
 	return s
 }
 
-// Run delivers until ctx is done, and then waits for the calls in flight.
+// Run delivers messages until ctx is done, and then waits for the calls in flight.
 func (s *Scheduler) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 
@@ -88,7 +88,7 @@ func (s *Scheduler) notify(sender segue.Address) {
 
 func newBackoff() clock.Backoff { return clock.Backoff{Min: minBackoff, Max: maxBackoff} }
 
-// replan is plan for a caller that does not hold the lock.
+// replan takes s.mu and calls [Scheduler.plan].
 func (s *Scheduler) replan(c *worker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,7 @@ func (s *Scheduler) replan(c *worker) {
 	s.plan(c)
 }
 
-// plan queues a worker's next pass, or sets the timer for it. The lock is held.
+// plan queues a worker's next pass, or sets the timer for it. The caller holds s.mu.
 func (s *Scheduler) plan(c *worker) {
 	sch, wait := &c.schedule, maxBackoff
 
@@ -126,7 +126,7 @@ func (s *Scheduler) plan(c *worker) {
 	s.passes.add(func(ctx context.Context) { s.runPass(ctx, c) })
 }
 
-// runPass makes a pass and plans the next one. A worker that is done stays due, and so is never planned again.
+// runPass runs a worker's pass and plans the next one. A finished worker keeps its due time, so it is never planned again.
 func (s *Scheduler) runPass(ctx context.Context, c *worker) {
 	pause, done := c.pass(ctx)
 
@@ -155,7 +155,7 @@ func (s *Scheduler) listing(c *worker) {
 	c.schedule.notified = false
 }
 
-// outdated reports whether a worker's pass is so late that its listing must not be used. The process may have moved
+// outdated reports whether a worker's pass is so late that its list of messages must not be used. The process may have moved
 // and delivered the messages elsewhere, after which their receivers forget the IDs.
 func (s *Scheduler) outdated(c *worker) bool {
 	s.mu.Lock()
@@ -164,9 +164,9 @@ func (s *Scheduler) outdated(c *worker) bool {
 	return !c.schedule.due.IsZero() && time.Since(c.schedule.due) > maxPassDelay
 }
 
-// submit runs deliver once a sender and a receiver are within all limits.
+// submit runs deliver once it has a slot for the sender, the receiver and the receiver's owner, and a goroutine of the pool.
 func (s *Scheduler) submit(c *worker, receiver string, deliver func()) {
-	to, _ := segue.ParseAddress(receiver) // the delivery reports an invalid address
+	to, _ := segue.ParseAddress(receiver) // an invalid address is reported when the message is sent
 
 	s.senders.acquire(c, func() {
 		s.receivers.acquire(to, func() {

@@ -200,7 +200,7 @@ func (c *worker) reportWaiting(ctx context.Context, d *delivery, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if ctx.Err() != nil { // end has removed the report
+	if ctx.Err() != nil { // [worker.end] has removed the report, which must not be added again
 		return
 	}
 

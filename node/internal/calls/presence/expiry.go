@@ -14,7 +14,8 @@ var errPanickedBefore = errors.New("it panicked for this member recently")
 // overload identifies a refusal for lack of capacity. Other incidents have a member as their subject.
 func overload(addr segue.Address) incident.Key { return incident.Key{Process: addr} }
 
-// Observer notes when a process with presence refuses requests for lack of capacity, since renewals may be among them.
+// Observer returns an observer that records an incident when a process with presence refuses requests for lack of capacity,
+// since renewals may be among them.
 func Observer(h *host.Host, kinds map[string]*kind.Kind) host.Observer {
 	refused := func(addr segue.Address, code segue.Code, _ string) {
 		if code != segue.ErrMailboxFull.Code() && code != segue.ErrBusy.Code() && code != segue.ErrMemoryLimit.Code() {

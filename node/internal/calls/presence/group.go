@@ -15,8 +15,8 @@ import (
 // maxSingles limits the concurrent renewals that look for the refused members of a batch.
 const maxSingles = 32
 
-// A group has the members of one target. One loop sends those that have yet to join, and another renews the rest,
-// so that a failing join cannot expire them. The lock of the service guards a group and its members.
+// A group holds the members that this node keeps present in one [Target]. One loop sends the joins and another the renewals,
+// so that a failing join cannot make the joined members expire. The lock of the [Service] guards a group and its members.
 type group struct {
 	svc      *Service
 	to       Target
@@ -31,8 +31,8 @@ type member struct {
 	name    string
 	leases  map[*Lease]struct{}
 	joined  bool           // the process has accepted it, and not refused it since
-	due     time.Time      // of its next join; zero if none is needed
-	waiters []chan<- error // for the outcome of that join
+	due     time.Time      // when to send the member's next join; zero if none is needed
+	waiters []chan<- error // callers of [Lease.Confirm] that wait for the outcome of the next join
 }
 
 // repeat runs step again at the time that it returns, or when woken, until the group is empty or the node stops.
@@ -97,7 +97,7 @@ func (g *group) renew(ctx context.Context) time.Time {
 	return next
 }
 
-// sendAll sends its batches concurrently, so that they wait in a backlog only once.
+// sendAll sends the members in concurrent batches, so that a backlog in the process's mailbox delays them only once.
 func (g *group) sendAll(ctx context.Context, members []*member, waiters map[*member][]chan<- error) {
 	slices.SortFunc(members, func(a, b *member) int { return cmp.Compare(a.name, b.name) })
 

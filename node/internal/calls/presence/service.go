@@ -92,7 +92,7 @@ func (s *Service) renew(ctx context.Context, to Target, members []*member) (time
 	ctx, cancel := context.WithTimeout(ctx, renewalTimeout)
 	defer cancel()
 
-	// A request to a silent owner is given up in time to reach its successor.
+	// Cancel the request if the process changes its owner, so that an unresponsive owner does not delay the renewal at the next one.
 	go func(owner segue.NodeID) {
 		defer cancel()
 
@@ -181,7 +181,7 @@ func (s *Service) groupOf(to Target) *group {
 	return g
 }
 
-// Confirm returns the outcome of a renewal that begins after this call. The context must end with that of the lease.
+// Confirm returns the outcome of a renewal that begins after this call. The caller must end ctx when the lease's context ends.
 func (l *Lease) Confirm(ctx context.Context) error {
 	s, outcome := l.group.svc, make(chan error, 1)
 
