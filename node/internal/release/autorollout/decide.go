@@ -100,8 +100,8 @@ func Decide(v *View) Decision {
 	return v.begin(release, attempt)
 }
 
-// failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to
-// its mirror. Until it has, a crash of the whole release cannot be told from that of one node.
+// failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to its
+// mirror. Until the failover, a crash of the whole release cannot be told from that of one node.
 func (v *View) failingOver(release string) bool {
 	t := v.Table
 	ro, extended := placement.ExtendedTrial(t)
@@ -111,8 +111,8 @@ func (v *View) failingOver(release string) bool {
 	})
 }
 
-// readmit decides for a restarted node of a release that is not in service. If the release has lost its shards to
-// its predecessor, readiness would make the orchestrator stop the nodes that saved the state.
+// readmit decides whether a restarted node may become ready although its release is not in service. If the release has lost
+// its shards to its predecessor, readiness would make the orchestrator stop the nodes that saved the state.
 func readmit(t *ownership.Table, release string) Decision {
 	last := lastEffective(t)
 	if last == nil || last.To != release || last.Phase != ownership.Completed || last.Undoes != 0 {

@@ -42,8 +42,8 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	return r
 }
 
-// countReplicas returns how many nodes a release is expected to get. The nodes of a replaced release do not add to
-// those of its successor: a full set of new nodes would look like half of one, and turn ready before the bake.
+// countReplicas returns how many nodes a release is expected to get. The nodes of a replaced release are not added to those
+// of its successor. Otherwise a full set of new nodes would look like half of one, and turn ready before the bake period.
 func countReplicas(t *ownership.Table, release string) int {
 	replaced := map[string]bool{}
 

@@ -52,7 +52,8 @@ func stageOf(ro *ownership.Rollout) resources.Stage {
 	return s
 }
 
-// judgeUsage evaluates a resources gate. It never delays a stage: a pass names what it has not judged.
+// judgeUsage evaluates a resources gate. The gate never delays a stage: without enough data it passes, and its reason names
+// the checks that were left out.
 func (e *evaluation) judgeUsage(g gate.Gate) finding {
 	if e.pairing.usable() {
 		e.usage.Repaired = e.pairing.comparison.Repaired()
@@ -60,7 +61,7 @@ func (e *evaluation) judgeUsage(g gate.Gate) finding {
 
 	failed, why := e.usage.Judge(g.SpareHeap())
 
-	f := finding{verdict: gate.Pass, why: g.String() + ": " + why, final: true} // an excess has lasted for a whole window
+	f := finding{verdict: gate.Pass, why: g.String() + ": " + why, final: true} // a failure has already lasted a whole window
 	if failed {
 		f.verdict = gate.Fail
 	}

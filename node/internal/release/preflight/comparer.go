@@ -70,7 +70,7 @@ type subject struct {
 	sent   []byte          // the record for the other node
 }
 
-// A comparedReplay is one message to one subject.
+// A comparedReplay is a replay of one message on one [subject], which both releases run.
 type comparedReplay struct {
 	replay.Replay
 
@@ -320,7 +320,7 @@ func (t *comparedReplay) uncompared() string {
 	return t.skipped
 }
 
-// count counts the replays of one handler on one process, each field once.
+// count adds the replays of one handler on one process to the tally. Each field counts at most once.
 func (c *comparer) count(list []*comparedReplay) {
 	name, skipped := list[0].handler.name, list[0].uncompared()
 	counted := map[string]bool{}

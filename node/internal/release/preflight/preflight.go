@@ -63,7 +63,7 @@ type Checker struct {
 	cleared    clearedShards
 	budget     replayBudget
 	unmeasured atomic.Int64 // processes that size scans have yet to visit
-	rehearsing chan pace    // admits one rehearser at a time, which takes the pacing state out and puts it back
+	rehearsing chan pace    // lets one rehearser run at a time, which takes the pacing state out and puts it back
 }
 
 // NewChecker returns an idle checker.

@@ -241,7 +241,7 @@ func (x *rehearser) complete(ctx context.Context, batch []rehearsed) error {
 	return x.compare(ctx, batch)
 }
 
-// compare completes the replays of a batch.
+// compare runs the replays of a batch in the other release, and counts the differences.
 func (x *rehearser) compare(ctx context.Context, batch []rehearsed) error {
 	if x.answers == nil {
 		return nil

@@ -118,7 +118,7 @@ func (c *comparer) runThere(ctx context.Context, list []*comparedReplay) ([]answ
 	return outcomes, nil
 }
 
-// replayRequest asks for as many of the first replays as fit.
+// replayRequest builds a request for the leading replays of list, until its size reaches maxCompareBytes.
 func replayRequest(list []*comparedReplay) *ReplayRequest {
 	const overhead = 128 // bytes of a replay beside its message
 

@@ -12,7 +12,7 @@ const (
 	// Each replay decodes its own copy of the state in both releases, and a write also encodes it. Beyond this
 	// size, a process gets proportionally fewer replays, so that their total cost stops growing.
 	fullReplayBytes = 8 << 10
-	// How many larger processes of each kind get all their replays regardless, at each owner.
+	// At each owner, this many processes of each kind get all their replays although they exceed fullReplayBytes.
 	fullLargeProcesses = 16
 
 	skippedForSize = "large states get a sample of the trials"

@@ -170,7 +170,7 @@ func (k *comparedKind) startReplays(addr segue.Address, created bool) (list []*c
 	return list
 }
 
-// turnReplays returns replays that replay the sampled turns of a handler, each with its original time.
+// turnReplays returns a replay for each sampled turn of a handler, with the turn's original time.
 func (c *comparer) turnReplays(k *comparedKind, h *comparedHandler, turns []*replay.Turn) (list []*comparedReplay) {
 	for _, turn := range turns {
 		if turn.Message.Name != h.wire {

@@ -9,11 +9,11 @@ import (
 
 const mebibyte = 1 << 20
 
-// A leak takes the new release above the old one's level, and keeps its pace.
+// Growth counts as a leak if it takes the new release well above the old one's level, and does not slow down.
 const (
 	levelFactor = 2
-	// How much faster than the old release the new one may grow. The old one sees the same growth
-	// of state, but its mirrors hold it encoded.
+	// The new release may grow stateFactor times as fast as the old one. Both see the same growth of state, but the old
+	// release's mirrors hold it encoded.
 	stateFactor = 4
 	// The share of the first third's growth per call that the last third must keep. A cache slows down as it fills.
 	minPace = 0.75
@@ -21,15 +21,15 @@ const (
 	spareGoroutines         = 500
 	goroutinesPerConnection = 4
 	heapPerConnection       = 64 << 10
-	smallHeap               = 256 * mebibyte // cheap enough to collect without a suspicion
+	smallHeap               = 256 * mebibyte // a smaller heap is cheap to collect, even if no leak is suspected
 )
 
-// A busy loop multiplies the work for the same traffic.
+// A release is in a busy loop if it does workFactor times the old release's work for the same traffic, beyond these allowances.
 const (
 	workFactor  = 3
 	spareCPU    = 0.1 // cores per node
 	spareTimers = 100 // per second
-	addedTimers = 2   // that a release may add for each call, and each second for each process
+	addedTimers = 2   // timers that a release may add per call, and per process and second
 )
 
 // A stock is a resource that can leak.
@@ -154,7 +154,7 @@ func (m *Monitor) leak(parts []part, s stock) string {
 	}
 
 	for i := range parts {
-		if s.growth(&parts[i]) < s.growth(&whole)/10 { // a single step, such as a table that was loaded
+		if s.growth(&parts[i]) < s.growth(&whole)/10 { // uneven growth is a single step, such as loading a table
 			return ""
 		}
 	}
@@ -173,7 +173,7 @@ func (m *Monitor) leak(parts []part, s stock) string {
 		s.of(&whole.from.next)/s.unit, s.of(&whole.to.next)/s.unit, s.unitName, whole.seconds(), needed/s.unit)
 }
 
-// noise returns the largest fall since a time. Requests in flight can move any reading by as much.
+// noise returns the largest drop in the new release's readings of s since a time. Requests in flight can move any reading by as much.
 func (m *Monitor) noise(s stock, since time.Duration) (fall float64) {
 	peak := 0.0
 

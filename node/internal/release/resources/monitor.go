@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The limits of a window, the time for which an excess must last. Between them, it is two thirds of the stage.
+// A window is the time for which excess usage must last to fail the gate. It is two thirds of the stage, within these limits.
 const (
 	minWindow = 5 * time.Second
 	maxWindow = 5 * time.Minute
@@ -34,7 +34,7 @@ func (s Stage) window() time.Duration {
 	return min(max(s.Length*2/3, minWindow), maxWindow)
 }
 
-// heapWindow gives caches until the last stage to fill.
+// heapWindow returns the window for heap growth. It is maxWindow before the last stage, so that caches have time to fill.
 func (s Stage) heapWindow() time.Duration {
 	if !s.Last {
 		return maxWindow
@@ -54,8 +54,8 @@ type Summary struct {
 type Monitor struct {
 	// Summary can be copied from another node's monitor, in order to take over from it.
 	Summary Summary
-	// Repaired names a handler or route that works only on the new release, or is empty. The old release then
-	// leaves work undone, and is no reference for it.
+	// Repaired names a handler or route that works only on the new release, or is empty. The old release then does less work, so
+	// its usage is not a valid baseline.
 	Repaired string
 
 	obstacle string // why the releases cannot be compared
@@ -66,7 +66,7 @@ type Monitor struct {
 type point struct {
 	at        time.Duration
 	old, next Usage
-	heapAge   float64 // the highest on the new release
+	heapAge   float64 // the highest Reading.HeapAge of the new release's nodes
 }
 
 // Add records a sample.
@@ -125,7 +125,7 @@ func obstacle(s Sample) string {
 	return ""
 }
 
-// indexAt returns the last point that is not after a time, or -1.
+// indexAt returns the index of the last point that is not after a time, or -1.
 func (m *Monitor) indexAt(at time.Duration) int {
 	for i := range slices.Backward(m.points) {
 		if m.points[i].at <= at {

@@ -43,7 +43,7 @@ func wantsUpgrade(r *http.Request) bool {
 	return protocol != "" && !strings.EqualFold(protocol, "h2c") && !strings.EqualFold(protocol, "TLS")
 }
 
-// observe returns a writer with the same optional interfaces as w.
+// observe wraps w so that its response is counted. The wrapper has the same optional interfaces as w.
 func (e *exchange) observe(w http.ResponseWriter) http.ResponseWriter {
 	return httpsnoop.Wrap(w, httpsnoop.Hooks{
 		WriteHeader: func(next httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc {
@@ -133,7 +133,7 @@ func unrouted(pattern string, status int) bool {
 	return catchAll && (status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusTemporaryRedirect)
 }
 
-// reportsUnready reports whether a response tells a probe that the node is not ready, as befits a node on trial.
+// reportsUnready reports whether a response tells a probe that the node is not ready, which is expected while its release is on trial.
 func (e *exchange) reportsUnready(status int) bool {
 	return status == http.StatusServiceUnavailable && e.stats.IsProbe != nil && e.stats.IsProbe(e.request)
 }

@@ -20,19 +20,19 @@ func clientOf(r *http.Request) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// identify returns the most stable mark of a client. A client can forge it, and thereby chooses only its release.
+// identify returns the most stable identifier of a request's client. A client can forge it, but gains only the choice of its release.
 func identify(r *http.Request) string {
 	if addr := forwardedFor(r.Header); addr != "" {
 		return addr
 	}
 
-	// Any other address may be that of a proxy, with all clients behind it.
+	// Use only a public address. A private one may be that of a proxy, with all clients behind it.
 	host := withoutPort(r.RemoteAddr)
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedSpace.Contains(ip) {
 		return host
 	}
 
-	// A page, its assets and its sockets must meet one release, though their credentials differ.
+	// A page, its assets and its sockets must reach the same release, though their credentials differ.
 	if agent := r.UserAgent(); strings.HasPrefix(agent, "Mozilla/") {
 		return agent + r.Header.Get("Accept-Language")
 	}

@@ -14,8 +14,8 @@ func relay(to io.Writer, from io.Reader) (int64, error) {
 	return io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 2<<10))
 }
 
-// A streamConn is a hijacked connection on a stream of a link. Each direction goes through a [net.Pipe], which has
-// the deadlines of a socket: those of a stream would end it, even while it is idle.
+// A streamConn is a hijacked connection on a stream of a link. Each direction goes through a [net.Pipe], whose deadlines
+// behave like a socket's. An expired deadline on the stream itself would end the stream, even while it is idle.
 type streamConn struct {
 	in, out       net.Conn
 	local, remote net.Addr

@@ -42,7 +42,7 @@ func linkConfig() *http.HTTP2Config {
 type link struct {
 	peer     Peer
 	conn     *http.ClientConn
-	requests sync.WaitGroup // those of clients
+	requests sync.WaitGroup // client requests in flight
 }
 
 func newLink(ctx context.Context, peer Peer, dial Dialer) (*link, error) {
@@ -94,7 +94,8 @@ func (l *link) offer(ctx context.Context, back bool, accepted func()) error {
 	}
 }
 
-// askToReconnect notifies the handlers of a cohort's requests. If that fails, so do those requests.
+// askToReconnect tells the peer's handlers of a cohort's requests that their clients should reconnect. It ignores errors,
+// because a broken link also ends those requests.
 func (l *link) askToReconnect(ctx context.Context, cohort string) {
 	if resp, err := l.post(ctx, reconnectPath, "cohort="+cohort); err == nil {
 		_ = resp.Body.Close()

@@ -79,7 +79,7 @@ func newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.S
 		},
 	})
 
-	// As a server does that is stopping, or has reached its limit of connections.
+	// Imitate a server that is stopping, or has reached its limit of connections.
 	inner := p.Config.Handler
 	p.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/last" {

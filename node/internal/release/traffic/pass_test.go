@@ -251,7 +251,7 @@ func TestSuppressedContentTypeIsNotGuessed(t *testing.T) {
 	}
 }
 
-// Middleware asserts these without a check, or offers hijacking only if it finds them all.
+// Middleware asserts the optional interfaces without a check, or offers hijacking only if it finds them all.
 func TestWriterHasTheInterfacesOfHTTP1(t *testing.T) {
 	p := newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.(io.StringWriter).WriteString("one ")

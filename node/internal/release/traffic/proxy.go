@@ -79,7 +79,7 @@ func prepareResponse(w http.ResponseWriter, resp *http.Response) {
 		resp.Header.Del("Content-Length") // HTTP/1.1 has trailers only after chunks
 	}
 
-	w.Header()["Content-Type"] = nil // the receiver has guessed it, unless the handler forbade that
+	w.Header()["Content-Type"] = nil // prevent sniffing: the receiver has already detected the type, unless the handler forbade that
 
 	if resp.Header.Get(duplexHeader) != "" {
 		resp.Header.Del(duplexHeader)
@@ -103,7 +103,7 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func (d *deadlines) upload(body io.ReadCloser) io.ReadCloser {
-	ended := false // a deadline after the end would cancel the request's context
+	ended := false // a read deadline after the end of the body would cancel the request's context
 
 	return readCloser{Closer: body, Reader: readerFunc(func(p []byte) (int, error) {
 		if !ended {

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	checkEvery = 250 * time.Millisecond // whether the node can still serve
+	checkEvery = 250 * time.Millisecond // between checks that the node can still serve
 	drainEvery = 20 * time.Millisecond
-	// This leaves room for an envelope. The sender's server has applied the limit for clients.
+	// maxHeaderBytes leaves room for an envelope. The sender's server has already applied its own limit to the client's headers.
 	maxHeaderBytes = 16 << 20
 )
 
@@ -112,7 +112,8 @@ func (in *inbound) cohort(id string) *cohort {
 	return c
 }
 
-// serveOffer keeps its response open while the node wants requests. Those that are under way at its end still run.
+// serveOffer keeps its response open for as long as this node accepts passed requests. Requests that are in flight when the
+// response ends still complete.
 func (in *inbound) serveOffer(w http.ResponseWriter, r *http.Request) {
 	defer in.withdraw()
 

@@ -129,7 +129,7 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	w.conn = newStreamConn(w.ResponseWriter, w.carrier, w.request)
 	buffered := bufio.NewReadWriter(bufio.NewReader(w.conn), bufio.NewWriter(w.conn))
 
-	if w.switching { // Flush reports the errors
+	if w.switching { // Flush returns any error of these writes
 		_, _ = io.WriteString(buffered, "HTTP/1.1 101 Switching Protocols\r\n")
 		_ = header.Write(buffered)
 		_, _ = io.WriteString(buffered, "\r\n")

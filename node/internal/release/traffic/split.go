@@ -9,8 +9,8 @@ import (
 
 const (
 	buckets = 100
-	// This shifts the buckets with each rollout, so that the same clients are not always first. It is coprime
-	// with buckets, and must be equal on all nodes.
+	// rotation shifts the buckets with each rollout, so that the same clients are not always first. It is coprime with buckets,
+	// and must be equal on all nodes.
 	rotation = 37
 )
 
@@ -61,8 +61,9 @@ func SplitOf(t *ownership.Table, self segue.NodeID) Split {
 	return s
 }
 
-// applies reports whether a rollout directs the traffic of a member. One that has ended does so for the nodes that it
-// left behind, unless the shards have since gone the other way. A node that joined later is a new deployment.
+// applies reports whether a rollout directs the traffic of a member. A rollout that has completed or rolled back still
+// directs the nodes that joined before it started or began to roll back, unless the shards have since moved in the opposite
+// direction. A node that joined later is a new deployment.
 func applies(t *ownership.Table, ro *ownership.Rollout, m *ownership.Member) bool {
 	switch {
 	case ro.From == ro.To, m.Release != ro.From && m.Release != ro.To:

@@ -39,9 +39,9 @@ type Splitter struct {
 
 	mu      sync.RWMutex // guards the fields below
 	split   Split
-	links   []*link // those that take requests, by incarnation
+	links   []*link // links whose peers accept requests, sorted by incarnation
 	cohorts [buckets]*cohort
-	serial  int // of the latest cohort
+	serial  int // number of the latest cohort
 }
 
 // A cohort is the requests of one bucket for as long as the bucket stays with one release.
@@ -49,7 +49,7 @@ type cohort struct {
 	id     string
 	passed bool
 
-	// The first ends when long-lived requests should reconnect, and the second when their time for that is over.
+	// asked ends when long-lived requests should reconnect, and expired when their time to do so is over.
 	asked, expired context.Context //nolint:containedctx // they are signals that many requests share
 	ask, expire    context.CancelFunc
 }
@@ -127,7 +127,8 @@ func (s *Splitter) staysLocal(r *http.Request) bool {
 	return s.cfg.AboutNode(r)
 }
 
-// route returns a client's cohort. If that is passed, it also returns a link, on which it has counted a request.
+// route returns a client's cohort. If the cohort is passed to the other release, route also returns a link, and adds the
+// request to the link's requests.
 func (s *Splitter) route(client uint64) (*cohort, *link) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
