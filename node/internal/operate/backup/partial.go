@@ -37,7 +37,7 @@ type partial struct {
 
 	taken     map[segue.Address]*taken
 	kept      uint64
-	conflicts []string // among the kept ones
+	conflicts []string // kept processes that conflict with their state in a retained copy
 }
 
 // taken is a process that a partial restore overwrites.
@@ -214,8 +214,9 @@ func (p *partial) stage(ctx context.Context, saved backupfile.Process, q operato
 	return currentMessages(pending), nil
 }
 
-// presence asks the owner whether a process is lost, absent or present, and how it compares with a saved one that has a
-// provenance. Without that, it returns Present at once if only lost processes are restored and the shard has no losses.
+// presence asks the owner whether a process is lost, absent or present, and how it compares with the saved process, if that
+// has a provenance. If saved is nil while only lost processes are restored and the shard has no losses, it returns Present
+// without asking.
 func (p *partial) presence(
 	ctx context.Context, addr segue.Address, saved *image.Provenance,
 ) (was operator.Presence, standing image.Standing, err error) {
@@ -250,7 +251,7 @@ func (s *Service) Compare(ctx context.Context, addr segue.Address, saved *image.
 
 // standing compares the process that answered a Staging query with its state in a retained copy. A process that lost its
 // last async writes, or went back in time together with the Raft log, has no provenance. Only its version shows that it
-// lacks writes, and it may have others.
+// lacks writes, and it may also have writes that the copy lacks.
 func (s *Service) standing(addr segue.Address, a *operator.BackupReply, saved *image.Provenance) image.Standing {
 	wentBack := false
 

@@ -146,8 +146,8 @@ func (dp *Plane) begin(d *handoff.Driver) error {
 	dp.Restorer.Regroup(states, dp.Cluster.Shards())
 	dp.Restorer.Begin(dp.Lifecycle)
 
-	// The node has offered nothing yet. If it owns a shard already, the leader has not counted on its checkpoint, and
-	// has recorded any loss.
+	// The node has not offered its checkpoint yet. If it already owns a shard, the leader has assigned the shard without relying
+	// on the checkpoint, and has recorded any loss.
 	_ = dp.Restorer.SkipTo(states, d.Self())
 
 	if err := dp.Restorer.Dir.LoadEarlier(); err != nil {
@@ -201,7 +201,7 @@ func (dp *Plane) endCut() {
 	dp.cutting, dp.unfed = false, nil
 }
 
-// feed implements [Plane.Applied]. The lock is held.
+// feed implements [Plane.Applied]. The caller holds dp.fedMu.
 func (dp *Plane) feed(u cluster.Update) {
 	d := dp.Lifecycle.Driver()
 	if d == nil || u.Index <= dp.fed {
@@ -274,7 +274,7 @@ func (dp *Plane) StoreToken(t handoff.Token) segue.Token {
 	return segue.Token{Generation: dp.generation.Load(), Epoch: t.Epoch, Session: t.Session}
 }
 
-// Checkpoint stops the data plane and writes what it holds. It repeats a failed attempt until retrying is done.
+// Checkpoint stops the data plane and writes the node's processes to disk. It repeats a failed attempt until the context retrying is done.
 func (dp *Plane) Checkpoint(retrying context.Context, d *handoff.Driver) (*persist.Checkpointer, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(retrying), persist.SettleTimeout)
 	defer cancel()

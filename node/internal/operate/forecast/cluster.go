@@ -25,9 +25,9 @@ type Protection struct {
 // Kind is the protection of one kind.
 type Kind struct {
 	Durability    handoff.Durability `msgpack:"d"`
-	DurabilitySet bool               `msgpack:"ds"` // by the program, so that no setting changes it
+	DurabilitySet bool               `msgpack:"ds"` // the program sets Durability, so no setting changes it
 	Mirrored      bool               `msgpack:"m"`
-	MirrorsSet    bool               `msgpack:"ms"` // likewise
+	MirrorsSet    bool               `msgpack:"ms"` // the program sets Mirrored, so no setting changes it
 }
 
 // A Node is a member of the cluster.

@@ -147,7 +147,8 @@ func (p *placed) powerFailure() result {
 	return p.orSharedStore(r)
 }
 
-// clusterCrash loses what a power failure does. Its remedy is the cheapest level that keeps the processes.
+// clusterCrash returns the result of a crash of all nodes, which loses as much as a power failure. Its remedy is the
+// cheapest durability level that keeps the processes.
 func (p *placed) clusterCrash() result {
 	r := p.powerFailure()
 	if r.loses == admin.LosesProcesses {
@@ -157,7 +158,8 @@ func (p *placed) clusterCrash() result {
 	return r
 }
 
-// badRelease adds to the result of a crashing release that neither a mirror nor a store protects against wrong values.
+// badRelease returns the result of a crashing release, with the caveat that neither a mirror nor a store protects against
+// wrong values that the release writes.
 func (p *placed) badRelease() result {
 	r := p.crashingRelease()
 	if r.loses == admin.LosesNothing || r.loses == admin.LosesRecentWrites {
@@ -167,7 +169,8 @@ func (p *placed) badRelease() result {
 	return r
 }
 
-// crashingRelease ignores the kind's mirrors, which move to the new release and crash with it.
+// crashingRelease returns the result of a release whose nodes all crash. It ignores the kind's mirrors, which move to the
+// new release and crash with it.
 func (p *placed) crashingRelease() result {
 	const setVersion = "set Release, or build in a Git clone"
 
@@ -207,7 +210,8 @@ func (p *placed) mirror() (*Node, result) {
 	}
 }
 
-// enableDurability returns the remedy that gives the kind a level, which is named as a flag's value and in Go.
+// enableDurability returns the remedy that gives the kind a durability level. The arguments name the level as a value of
+// --durability and as a Go constant.
 func (p *placed) enableDurability(value, constant string) string {
 	next := "--durability " + value
 	if p.kind.DurabilitySet {
@@ -246,7 +250,7 @@ func (p *placed) orSharedStore(r result) result {
 	return r
 }
 
-// disklessVoters is the result if too few voters are known to return with their Raft log.
+// disklessVoters returns the result for a cluster in which too few voters are known to restart with their Raft log.
 func (p *placed) disklessVoters() result {
 	for _, n := range p.cluster.Nodes {
 		if n.Voter && n.Protection == nil {

@@ -34,7 +34,7 @@ func threeMachines(k forecast.Kind) *cluster {
 	return c
 }
 
-// Package test/scenario/production compares predictions with real failures. These are the remedies, and the irregular clusters.
+// TestPredict covers remedies and irregular clusters. Package test/scenario/production compares predictions with real failures.
 func TestPredict(t *testing.T) {
 	t.Parallel()
 

@@ -60,7 +60,7 @@ func (h *Checker) Ready() []httpapi.Check {
 	})
 }
 
-// FitForTrial returns why the node would not be ready even if its release had been admitted, or nil.
+// FitForTrial returns the first failed readiness check other than "compatible", or nil. A release on trial may still fail that check.
 func (h *Checker) FitForTrial() error {
 	for _, c := range h.Ready() {
 		if c.Err != nil && c.Name != "compatible" {

@@ -184,8 +184,8 @@ func (s *Service) slice(ctx context.Context, q *SliceRequest, after segue.Addres
 	return &a, s.write(ctx, batch, o, q.Rate, &a.Tally)
 }
 
-// scan visits the processes of a shard after a cursor, and says which need a turn. A named kind that is not stored
-// may have shelves in memory.
+// scan visits the processes of a shard after a cursor, and tells visit which of them need a turn. If the request names a
+// kind that is not stored, scan visits its processes in memory, because they may have shelves.
 func (s *Service) scan(ctx context.Context, q *SliceRequest, after segue.Address, visit func(addr segue.Address, due bool) bool) error {
 	if s.Store != nil && (q.Kind == "" || s.Durable[q.Kind]) {
 		return s.Store.ScanVersions(ctx, q.Shard, after, func(addr segue.Address, version schema.Version) bool {

@@ -22,7 +22,7 @@ const maxBatch = 64
 // An order is the body of a [host.RewriteMessage]. It is part of the wire format.
 type order struct {
 	Sweep   bool `msgpack:"s"`           // write only to delete a shelf
-	Discard bool `msgpack:"d,omitempty"` // an operator has named the kind, which gives up any shelf
+	Discard bool `msgpack:"d,omitempty"` // an operator has named the kind, and thereby consents to deleting any shelf
 }
 
 // Command returns the turn that stores a process whole, in its owner's version.
@@ -43,7 +43,7 @@ func (s *Service) turn(p host.Process, o *order) (*bool, error) {
 	own := p.Kind().State.Head()
 	at := sweptShard{segue.ShardOf(p.Addr, s.Cluster.Shards()), p.Addr.Kind}
 
-	// A rewrite of all kinds serves to retire old steps, so it gives up older states only.
+	// A rewrite of all kinds serves to retire old schema steps, so it discards only shelved states of older versions.
 	givenUp := s.Consent.Obsolete(p.Addr.Kind, own, shelved.Version) || (!o.Sweep && shelved.Version < own)
 
 	proof := disposal.Judge(disposal.Evidence{Copy: shelved.Copy, Consented: o.Discard || (givenUp && err == nil)})

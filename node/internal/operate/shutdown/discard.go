@@ -8,7 +8,7 @@ import (
 
 // reportDiscard logs how many processes are lost when the last host stops, and the setting that would keep them.
 func (dr *Drainer) reportDiscard(ctx context.Context) {
-	// An operator has stopped a node that is configured to keep no more than its store has.
+	// The loss counts as accepted, because an operator has stopped a node that is configured to keep only the state in its store.
 	dr.evidence.Consented = ctx.Err() == nil && (dr.Writer == nil || !dr.Writer.LacksWrites())
 
 	count := dr.volatileProcesses()

@@ -185,8 +185,8 @@ func watchPeerMemory(ctx context.Context, c *cluster.Cluster) error {
 	return nil
 }
 
-// watchAbsentOwners returns errCopyKept once this node has been needed only as a former mirror for absentOwnerTimeout.
-// A drain cannot move such a copy. It returns nil when ctx is done.
+// watchAbsentOwners returns errCopyKept once this node has been needed only as a former mirror for absentOwnerTimeout. A
+// drain cannot move a former mirror's copy. It returns nil when ctx is done.
 func watchAbsentOwners(ctx context.Context, c *cluster.Cluster) error {
 	for since := time.Now(); clock.Pause(ctx, absentOwnerTimeout/20); {
 		only := false

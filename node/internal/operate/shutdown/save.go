@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
-// freeze ends this node's service, and has the leader give it no further shard.
+// freeze stops this node from serving, and asks the leader to assign it no further shards.
 func (dr *Drainer) freeze(ctx context.Context) {
 	dr.Lifecycle.Frozen.Store(true)
 	dr.Cluster.Withdraw(ctx)

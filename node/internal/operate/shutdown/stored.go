@@ -46,7 +46,7 @@ func (dr *Drainer) settle(ctx context.Context) error {
 func (dr *Drainer) stopStored(ctx context.Context, by time.Time, cause error) error {
 	unsynced := dr.settle(ctx)
 
-	// The settings give up only the kinds that are not durable, and not the writes that the store failed to take.
+	// The settings accept the loss of kinds that are not durable, but not of writes that failed to reach the store.
 	defer func() { dr.evidence.Consented = dr.evidence.Consented && unsynced == nil }()
 
 	_, hosts := dr.Cluster.Remaining()

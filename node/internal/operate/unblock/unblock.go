@@ -98,8 +98,8 @@ func (s *Service) hasNoCopy(t handoff.StuckTurn) bool {
 	return t.Writes && t.Mirror.Node.IsZero() && (w == nil || w.Policy.Of(t.Process.Kind) == handoff.Volatile)
 }
 
-// PrepareReset has an owner of Segue 0.5.0 or earlier abandon a hung turn of a process, for which its reset would
-// wait there. Later versions answer "unsupported", because the reset itself ends the turn: see [Service.Run].
+// PrepareReset asks the owner of a process to abandon its hung turn, because on Segue 0.5.0 or earlier a reset would wait
+// for that turn. Later versions answer "unsupported", because the reset itself ends the turn: see [Service.Run].
 func (s *Service) PrepareReset(ctx context.Context, process segue.Address) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -124,7 +124,7 @@ func (s *Service) Run(ctx context.Context) {
 	}
 
 	for clock.Pause(ctx, checkEvery) {
-		if s.Lifecycle.Moment().Lease { // otherwise the reset could not start, and a loss would be recorded
+		if s.Lifecycle.Moment().Lease { // without a lease the reset could not start, and a loss would be recorded
 			s.abandon(slices.DeleteFunc(s.hung(), func(t handoff.StuckTurn) bool { return !t.Discard }))
 		}
 	}
