@@ -194,7 +194,7 @@ type Config struct {
 	StateLock string
 
 	// AutoRollout makes a deployment of this release a staged rollout. A node that joins while
-	// another release owns the shards stays unready until the rollout admits it. Default: off.
+	// another release owns the shards stays unready until the rollout lets it become ready. Default: off.
 	AutoRollout bool
 	// Rollout configures AutoRollout.
 	Rollout RolloutPolicy
@@ -232,7 +232,7 @@ type Config struct {
 	fenceAfterUnset bool // LoadConfig found no fence-after and filled in the default
 
 	production        bool // LoadConfig applied --production
-	impliedCheckpoint bool // only --production has set Checkpoint
+	impliedCheckpoint bool // Checkpoint was set by --production, not explicitly
 
 	helmRelease string // "NAMESPACE/RELEASE" if the Helm chart runs the node
 

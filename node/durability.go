@@ -86,8 +86,8 @@ func (c Config) policy() *durable.Policy {
 	return p
 }
 
-// checkpointDir returns the directory to which a stop of all nodes writes a checkpoint. It is "" if the settings ask
-// for none, or if the store has every kind.
+// checkpointDir returns the directory to which a stop of all nodes writes a checkpoint. It is "" if the settings ask for
+// none, or if every kind is durable.
 func (c Config) checkpointDir() string {
 	if c.Checkpoint && c.policy().HasVolatile() {
 		return c.DataDir

@@ -35,8 +35,8 @@ func (s *settings) applyProduction() {
 	}
 }
 
-// validProduction returns the refusals of --production. [LoadConfig] cannot check them, because the program may
-// still add a token, a data directory or a store.
+// validProduction returns an error for settings that --production refuses. [LoadConfig] cannot check them, because the
+// program may still add a token, a data directory or a store.
 func (c Config) validProduction() error {
 	if !c.production || c.rehearsalOnly != "" {
 		return nil

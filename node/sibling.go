@@ -14,7 +14,7 @@ import (
 // the same recorded path belong to instances of the same service on this machine.
 const takeoverFile = "takeover"
 
-// handedOver follows the path in that file once the node has left its cluster. Its store remains, but has no shard.
+// handedOver follows the path in [takeoverFile] once the node has left its cluster. The node's store remains, but has no shard.
 const handedOver = "\nhanded over"
 
 var errSiblingHasState = errors.New("start that instance first, and this one takes over from it; " +

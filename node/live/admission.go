@@ -19,8 +19,8 @@ func (sub *subscription) attach(ctx context.Context, g *grant) {
 	}
 }
 
-// admit returns once the member is known to be welcome, or the subscription has ended. It is called between a read
-// and its delivery, so nothing that follows an eviction is sent.
+// admit returns once the member is authorized and the process has confirmed its presence, or the subscription has ended. It
+// is called between a read and its delivery, so that nothing is sent that follows the member's eviction.
 func (sub *subscription) admit(ctx context.Context) {
 	if err := sub.reauthorize(ctx); err != nil {
 		sub.end(err)
@@ -52,7 +52,8 @@ func (sub *subscription) admitTo(ctx context.Context, membership uint64) {
 	}
 }
 
-// admitWatcher precedes the delivery of a watch's answer, which does not carry the membership.
+// admitWatcher checks the member before a watch's answer is delivered. The answer does not carry the membership, so
+// admitWatcher reads it separately.
 func (sub *subscription) admitWatcher(ctx context.Context, addr segue.Address) {
 	if sub.lease == nil {
 		return

@@ -67,8 +67,8 @@ func (s *socket) startCall(ctx context.Context, f *frame) error {
 	return nil
 }
 
-// endCall frees the place of a call. That precedes its reply, on which the page may send the next call at once. It
-// waits while a write is stalled, or a page that does not read could pile up replies.
+// endCall frees the slot of a call. It runs before the reply is sent, because the page may send its next call as soon as it
+// has the reply. It waits while a write is stalled; otherwise a page that does not read could pile up replies.
 func (s *socket) endCall(addr segue.Address, size int, done chan struct{}) {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
@@ -135,7 +135,8 @@ func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}) (
 	return reply, nil
 }
 
-// checkLogin refuses a call that the page has tied to another member, under whose request IDs it may have run.
+// checkLogin refuses a call that the page made while logged in as another member. The call may already have run under that
+// member's request IDs.
 func checkLogin(f *frame, member string) error {
 	hash := sha256.Sum256([]byte(protocol + " login " + member))
 

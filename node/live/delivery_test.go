@@ -42,7 +42,7 @@ func TestAnOlderVersionHidesARenamedField(t *testing.T) {
 func TestACallIsTiedToItsLogin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const login = `"login":"911e4c8d6ad45a90388f8728c0f573a7"` // of ada; all releases must agree on it
+		const login = `"login":"911e4c8d6ad45a90388f8728c0f573a7"` // the hash for the member ada; all releases must agree on it
 
 		s, call := newSite(t), saying("hi")+`,"requestId":"r",`
 		ada := s.open("ada")

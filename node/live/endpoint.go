@@ -21,7 +21,7 @@ type endpoint struct {
 	inType, outType reflect.Type
 	bind            func(a Access, message any)            // may be nil
 	filter          func(a Access, shared any) (any, bool) // may be nil
-	absent          bool                                   // subscribers are not attached
+	absent          bool                                   // set by WithoutPresence: subscribers are not attached as members
 
 	// Set by resolve.
 	kind    *kind.Kind

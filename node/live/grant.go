@@ -30,7 +30,7 @@ type grant struct {
 	quoted  bool
 }
 
-// grant looks up an endpoint with one of the given actions, and asks the service.
+// grant looks up an endpoint with one of the given actions, and has [Config].Authorize check the access.
 func (s *socket) grant(ctx context.Context, f *frame, name string, version uint32, actions ...Action) (*grant, error) {
 	e := s.h.endpoints[f.Kind+"."+name]
 	if e == nil {

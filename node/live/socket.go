@@ -24,7 +24,7 @@ import (
 
 const (
 	heartbeat  = 5 * time.Second
-	maxSilence = 3 * heartbeat // after which a page that does not answer, or does not read, is disconnected
+	maxSilence = 3 * heartbeat // a page that does not answer, or does not read, for this long is disconnected
 )
 
 var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -149,7 +149,7 @@ func (s *socket) beat(ctx context.Context) bool {
 // redirect makes the page continue on another node.
 func (s *socket) redirect() { _ = s.conn.Close(websocket.StatusServiceRestart, "") }
 
-// send writes the events of one request as a message, unless ctx has ended, and reports whether it has.
+// send writes the events of one request as one message, unless ctx has ended. It reports whether the write succeeded.
 func (s *socket) send(ctx context.Context, id uint32, events ...[]byte) bool {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()

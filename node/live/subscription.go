@@ -23,7 +23,7 @@ type subscription struct {
 	lease  *presence.Lease // nil if it is not attached
 
 	admitted   bool
-	membership uint64 // for which it was last admitted
+	membership uint64 // the membership at the last call of admit
 }
 
 func (s *socket) subscribe(ctx context.Context, f *frame) error {
@@ -111,7 +111,7 @@ func (sub *subscription) recheck(ctx context.Context) {
 	})
 }
 
-// deliver sends events or a passing error, and reports whether the subscription goes on.
+// deliver sends events or a temporary error, and reports whether the subscription continues.
 func (sub *subscription) deliver(ctx context.Context, events [][]byte, err error) bool {
 	if err == nil {
 		return sub.socket.send(ctx, sub.id, events...)
