@@ -48,9 +48,38 @@ func TestPagesAreWithinTwoClicks(t *testing.T) {
 	}
 }
 
-// Each package has a row, its own or that of the nearest "dir/...", and no row is left over.
+// packageTree returns the paths in the tree of ARCHITECTURE.md, except bare folders at the top. A line begins with
+// names, which are relative to the nearest line above it that is indented less. Two spaces precede the description.
+func packageTree(t *testing.T) map[string]bool {
+	t.Helper()
+
+	_, tree, _ := strings.Cut(section(t, "ARCHITECTURE.md", "## Packages"), "```text\n")
+	tree, _, _ = strings.Cut(tree, "```")
+
+	paths := map[string]bool{}
+
+	var parents []string
+
+	for line := range strings.Lines(tree) {
+		text := strings.TrimLeft(line, " ")
+		names, _, described := strings.Cut(strings.TrimSpace(text), "  ")
+		parents = parents[:(len(line)-len(text))/2]
+
+		for name := range strings.SplitSeq(names, ", ") {
+			if described || len(parents) > 0 {
+				paths[path.Join(path.Join(parents...), name)] = true
+			}
+		}
+
+		parents = append(parents, names)
+	}
+
+	return paths
+}
+
+// Each package is in the tree, by itself or under the nearest "dir/...", and no entry is left over.
 func TestPackagesAreInTheArchitecture(t *testing.T) {
-	rows := firstCells(section(t, "ARCHITECTURE.md", "## Packages"))
+	rows := packageTree(t)
 	there := map[string]bool{}
 
 	for name := range files(t, ".go") {
