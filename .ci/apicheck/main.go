@@ -46,6 +46,7 @@ func run(args []string) error {
 	followPublishedTypes(released, current, "handoff/internal/protocol", "handoff/internal/frame")
 	restoreMovedTypes(released, current)
 	followPublishedTypes(released, current, "internal/httpapi", "admin")
+	followInternalPackages(released, current)
 
 	changes := apidiff.ModuleChanges(released, current).Changes
 
@@ -177,4 +178,41 @@ func followPublishedTypes(released, current *apidiff.Module, from, to string) {
 			}
 		}
 	}
+}
+
+// followInternalPackages gives each internal package that has moved to another internal folder its current path. Some
+// exported signatures mention their types, but other modules cannot import them, so such a move is compatible.
+func followInternalPackages(released, current *apidiff.Module) {
+	before, after := internalPackages(released), internalPackages(current)
+
+	for path, old := range before {
+		var moved []string
+
+		for candidate, pkg := range after {
+			if pkg.Name() == old.Name() && before[candidate] == nil {
+				moved = append(moved, candidate)
+			}
+		}
+
+		if after[path] == nil && len(moved) == 1 {
+			*old = *types.NewPackage(moved[0], old.Name())
+		}
+	}
+}
+
+// internalPackages returns, by path, the internal packages of a module that its other packages depend on.
+func internalPackages(module *apidiff.Module) map[string]*types.Package {
+	found := map[string]*types.Package{}
+
+	for todo := slices.Clone(module.Packages); len(todo) > 0; todo = todo[1:] {
+		for _, pkg := range todo[0].Imports() {
+			within, ok := strings.CutPrefix(pkg.Path(), module.Path+"/")
+			if ok && found[pkg.Path()] == nil && slices.Contains(strings.Split(within, "/"), "internal") {
+				found[pkg.Path()] = pkg
+				todo = append(todo, pkg)
+			}
+		}
+	}
+
+	return found
 }

@@ -73,19 +73,38 @@ func TestReleasedAliasesAreCompared(t *testing.T) {
 	}
 }
 
-func TestPublishedTypesAreFollowed(t *testing.T) {
-	exposing := func(pkg, name string) string {
-		dir := writeModule(t, `import p "m/`+pkg+`"; type T struct{ F *p.`+name+` }; type G[E any] []E`, "")
-		if err := os.CopyFS(dir, fstest.MapFS{pkg + "/p.go": {Data: []byte("package p; type A int; type B int")}}); err != nil {
-			t.Fatal(err)
-		}
+// exposing writes a module with an exported field of the type with the given name in pkg.
+func exposing(t *testing.T, pkg, name string) string {
+	t.Helper()
 
-		return dir
+	dir := writeModule(t, `import p "m/`+pkg+`"; type T struct{ F *p.`+name+` }; type G[E any] []E`, "")
+	if err := os.CopyFS(dir, fstest.MapFS{pkg + "/p.go": {Data: []byte("package p; type A int; type B int")}}); err != nil {
+		t.Fatal(err)
 	}
 
+	return dir
+}
+
+func TestPublishedTypesAreFollowed(t *testing.T) {
 	for name, compatible := range map[string]bool{"A": true, "B": false} {
-		if err := run([]string{exposing("internal/httpapi", "A"), exposing("admin", name)}); (err == nil) != compatible {
+		if err := run([]string{exposing(t, "internal/httpapi", "A"), exposing(t, "admin", name)}); (err == nil) != compatible {
 			t.Errorf("field of type admin.%s: got %v, want compatible: %t", name, err, compatible)
+		}
+	}
+}
+
+func TestOnlyInternalPackagesMayMove(t *testing.T) {
+	for _, tt := range []struct {
+		from, to, name string
+		compatible     bool
+	}{
+		{"internal/p", "internal/group/p", "A", true},
+		{"internal/p", "internal/group/p", "B", false},
+		{"p", "internal/group/p", "A", false},
+		{"p", "group/p", "A", false},
+	} {
+		if err := run([]string{exposing(t, tt.from, "A"), exposing(t, tt.to, tt.name)}); (err == nil) != tt.compatible {
+			t.Errorf("%s.A to %s.%s: got %v, want compatible: %t", tt.from, tt.to, tt.name, err, tt.compatible)
 		}
 	}
 }
