@@ -56,7 +56,9 @@ func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
 		return err
 	}
 
-	n.core, n.process, n.storage = c, p, s
+	n.core = c
+	n.process = p
+	n.storage = s
 	n.calls = calls.New(calls.Config{Caller: n.caller, Durable: s.DurableKinds(), Flush: s.Flush}, c, p)
 	n.release = release.New(n.releaseConfig(s), c, p)
 	n.operate = operate.New(n.operateConfig(), operate.Below{Core: c, Process: p, Storage: s, Calls: n.calls, Release: n.release})

@@ -91,7 +91,8 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 			RemoteOwner: n.calls.Gateway.RemoteOwner,
 			Token:       n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.calls.Gateway.Methods(),
-			Limited: n.cfg.limitedGatewayTokens(), Streams: n.calls.Gateway, StreamTypes: n.calls.Gateway.Streams(), Memory: n.core.Memory.Requests,
+			Limited: n.cfg.limitedGatewayTokens(), Streams: n.calls.Gateway, StreamTypes: n.calls.Gateway.Streams(),
+			Memory:        n.core.Memory.Requests,
 			AdmitFollower: n.core.Memory.AdmitFollower, CountFollowers: n.core.Metrics.CountFollowers("gateway"),
 		})
 		all[n.http.gateway] = n.withClientTrace(n.http.calls)
@@ -104,10 +105,10 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 
 	if n.http.admin != nil {
 		n.http.operators = httpapi.Admin(n.operate.API, httpapi.Options{
-			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(n.operate.API, n.log), Backups: n.operate.Backups,
+			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(n.operate.API, n.log),
 			Limited: n.cfg.limitedAdminTokens(), Announce: n.operate.API.Announce,
 			Streams: n.calls.Gateway, Closing: n.closing, Memory: n.core.Memory.Requests,
-			Copies: n.storage.Retainer,
+			Backups: n.operate.Backups, Copies: n.storage.Retainer,
 		})
 		all[n.http.admin] = n.http.operators
 	}

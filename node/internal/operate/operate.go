@@ -167,7 +167,8 @@ func newRewriter(b Below) *rewrite.Service {
 
 // newDataPlane builds the components that move state between nodes.
 func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
-	c, h, stored := b.Core, b.Process.Host, b.Storage
+	c, stored := b.Core, b.Storage
+	h := b.Process.Host
 
 	plane := &dataplane.Plane{
 		Cluster:        c.Cluster,

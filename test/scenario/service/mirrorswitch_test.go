@@ -112,7 +112,8 @@ func beginSwitch(t *testing.T, c *testcluster.Cluster, ownerLeads bool) mirrorSw
 
 	for _, name := range []string{"a", "b", "c"} {
 		cfg := release("1.0.0", node.Mirrors(1), node.Durable(node.DurabilityAsync))
-		cfg.Name, cfg.DataDir, cfg.Voters, cfg.Shards = name, t.TempDir(), 3, 1
+		cfg.Name, cfg.DataDir = name, t.TempDir()
+		cfg.Voters, cfg.Shards = 3, 1
 		cfg.Trace.Role = func(_ segue.ShardID, _, to handoff.Role) {
 			if to == handoff.Committing {
 				sealed <- struct{}{}

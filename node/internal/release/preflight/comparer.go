@@ -101,7 +101,9 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 	// A request for postponed busy processes needs no sampled turns: the request for their shard has replayed
 	// them.
 	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 {
-		c.turns = pf.Replays.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After) })
+		c.turns = pf.Replays.Turns(func(addr segue.Address) bool {
+			return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After)
+		})
 
 		if r.After == "" {
 			pf.budget.enter(r.Shard)
