@@ -63,7 +63,13 @@ func packageTree(t *testing.T) map[string]bool {
 	for line := range strings.Lines(tree) {
 		text := strings.TrimLeft(line, " ")
 		names, _, described := strings.Cut(strings.TrimSpace(text), "  ")
-		parents = parents[:(len(line)-len(text))/2]
+
+		depth := (len(line) - len(text)) / 2
+		if depth > len(parents) { // the description continues
+			continue
+		}
+
+		parents = parents[:depth]
 
 		for name := range strings.SplitSeq(names, ", ") {
 			if described || len(parents) > 0 {
