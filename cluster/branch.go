@@ -20,7 +20,7 @@ import (
 const extBranch = "branch"
 
 const (
-	// electionHold is how long a starting node stays out of elections after a peer has reported committed entries that
+	// A starting node stays out of elections for electionHold after a peer has reported committed entries that
 	// this node lacks. The wait is limited because that peer may be unable to lead.
 	electionHold = 10 * time.Second
 	maxDiverged  = 256 // limits the number of remembered runs of other branches

@@ -14,7 +14,7 @@ import (
 const (
 	oldVersion = "1.0.0"
 	newVersion = "1.0.1"
-	// warmUp is the number of writes to the busiest room that give the old release a history.
+	// This many writes to the busiest room give the old release a history.
 	warmUp = 100
 )
 

@@ -156,11 +156,11 @@ type Decision uint8
 // The decisions on a request.
 const (
 	AdmitRun       Decision = iota // never seen: run it
-	AdmitDuplicate                  // the client's last one: answer it from the table
-	AdmitStale                      // older than the client's last request
-	AdmitGap                        // an earlier request is missing: retry later
-	AdmitBusy                       // no room to remember the client
-	AdmitUnknown                    // too old to know whether it ran
+	AdmitDuplicate                 // the client's last one: answer it from the table
+	AdmitStale                     // older than the client's last request
+	AdmitGap                       // an earlier request is missing: retry later
+	AdmitBusy                      // no room to remember the client
+	AdmitUnknown                   // too old to know whether it ran
 )
 
 // Admit decides about a numbered request; for a duplicate it returns the

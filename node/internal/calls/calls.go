@@ -130,10 +130,10 @@ func (s *Subsystem) addOutbox(c *core.Subsystem, p *process.Subsystem) {
 
 	messages, timers := outbox.NewScheduler(s.Outbox), outbox.NewDispatcher(s.Outbox.RetryTimers)
 
-	p.Host.Hooks.OutboxReady = messages.Notify
-	p.Host.Hooks.RetryTimers = timers.Notify
-	p.Host.Hooks.SuspectActivation = s.Probation.Suspect
-	p.Host.Hooks.CrashMarker = s.Probation.Marker
+	p.Host.OutboxReady = messages.Notify
+	p.Host.RetryTimers = timers.Notify
+	p.Host.SuspectActivation = s.Probation.Suspect
+	p.Host.CrashMarker = s.Probation.Marker
 
 	outbox.OpOutboxes.Handle(c.Mux, s.Surveyor.Serve)
 

@@ -190,7 +190,7 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 		Limits:         b.Process.Limiter.Limits(h.LimitsOf),
 	}
 
-	h.Hooks.Token = plane.Token
+	h.Token = plane.Token
 	c.Memory.LastResort = plane.LastResort
 
 	if stored.Writer != nil {

@@ -70,9 +70,9 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 		},
 	}
 
-	h.Hooks.AdmitTurn = s.Limiter.AdmitTurn
-	h.Hooks.Arrived = s.Limiter.Arrived
-	h.Hooks.Created = s.Limiter.Created
+	h.AdmitTurn = s.Limiter.AdmitTurn
+	h.Arrived = s.Limiter.Arrived
+	h.Created = s.Limiter.Created
 	h.Observe(s.Stats.Observer())
 	h.Observe(s.Packer.Observer())
 	h.Register(s.Operator.Commands()...)
@@ -109,9 +109,9 @@ func newHost(cfg Config, c *core.Subsystem) *host.Host {
 		MirrorEmpty: cfg.MirrorEmpty,
 	})
 
-	h.Hooks.Release = c.Name.Release
-	h.Hooks.Span = cfg.Span
-	h.Hooks.Everywhere = func(kindName, message string) bool {
+	h.Release = c.Name.Release
+	h.Span = cfg.Span
+	h.Everywhere = func(kindName, message string) bool {
 		return c.Lifecycle.Driver() != nil && c.Catalogs.Everywhere(peer.MessageName(kindName, message))
 	}
 

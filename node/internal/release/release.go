@@ -159,7 +159,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 
 func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *preflight.Checker {
 	replays := replay.NewRunner(p.Host, c.Kinds, c.Images)
-	p.Host.Hooks.InReplay = replays.Intercept
+	p.Host.InReplay = replays.Intercept
 	p.Host.Observe(replays.Observer())
 
 	checker := preflight.NewChecker(preflight.Config{

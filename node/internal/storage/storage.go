@@ -75,8 +75,8 @@ func New(cfg *Config, checkpoints *checkpoint.Dir, c *core.Subsystem, p *process
 
 	s.addRecall(c, p)
 
-	p.Host.Hooks.Durable = s.DurableKinds()
-	p.Host.Hooks.Admit = func(kindName string) error { return cmp.Or(c.Memory.AdmitProcess(), s.Reserve.AdmitProcess(kindName)) }
+	p.Host.Durable = s.DurableKinds()
+	p.Host.Admit = func(kindName string) error { return cmp.Or(c.Memory.AdmitProcess(), s.Reserve.AdmitProcess(kindName)) }
 
 	if err := errors.Join(s.Retainer.Open(), s.checkOwner()); err != nil {
 		s.Close()
@@ -121,7 +121,7 @@ func (s *Subsystem) addCopies(checkpoints *checkpoint.Dir, c *core.Subsystem, p 
 func (s *Subsystem) addWriter(cfg *Config, target store.Store, c *core.Subsystem, p *process.Subsystem) {
 	if volume, ok := target.(durable.Volume); ok {
 		s.Reserve = &durable.Reserve{Volume: volume, Policy: s.Policy, Log: c.Log}
-		p.Host.Hooks.AdmitWrite = s.Reserve.AdmitWrite
+		p.Host.AdmitWrite = s.Reserve.AdmitWrite
 	}
 
 	w := durable.NewWriter(durable.Config{
@@ -142,7 +142,7 @@ func (s *Subsystem) addWriter(cfg *Config, target store.Store, c *core.Subsystem
 	})
 	w.Committed = c.Metrics.ObserveStore(w.Lag, w.Fault)
 	s.Writer, s.Flush = w, w.Flush
-	p.Host.Hooks.Stored = w.Fetch
+	p.Host.Stored = w.Fetch
 
 	addPassivation(cfg, w, c, p)
 	c.AddTask("store", w.Run)
@@ -172,7 +172,7 @@ func (s *Subsystem) addColdStart(c *core.Subsystem, p *process.Subsystem) {
 func (s *Subsystem) addRecall(c *core.Subsystem, p *process.Subsystem) {
 	service := &recall.Service{Cluster: c.Cluster, Host: p.Host, Offers: c.Offers, Lifecycle: c.Lifecycle, Peers: c.Peers}
 	s.Rescuer = recall.NewRescuer(service, s.Writer, c.Log, c.CallTimeout, c.HandoffTimeout)
-	p.Host.Hooks.Recall = service.Fetch
+	p.Host.Recall = service.Fetch
 
 	recall.OpRecall.Handle(c.Mux, service.Serve)
 	c.AddLoop(s.Rescuer.Run)

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// patience is how long the creation of a container may keep failing, since a registry's error can be brief.
+	// The creation of a container may keep failing for this long, since a registry's error can be brief.
 	patience = 30 * time.Second
-	// maxCrashes is the number of exits at which a container that is down counts as crash-looping.
+	// A container that is down counts as crash-looping after this many exits.
 	maxCrashes = 3
 	logLines   = "20"
 )

@@ -16,7 +16,7 @@ import (
 const (
 	checkEvery = 250 * time.Millisecond // between checks that the node can still serve
 	drainEvery = 20 * time.Millisecond
-	// maxHeaderBytes leaves room for an envelope. The sender's server has already applied its own limit to the client's headers.
+	// This limit leaves room for an envelope. The sender's server has already applied its own limit to the client's headers.
 	maxHeaderBytes = 16 << 20
 )
 

@@ -9,7 +9,7 @@ import (
 
 const (
 	buckets = 100
-	// rotation shifts the buckets with each rollout, so that the same clients are not always first. It is coprime with buckets,
+	// Each rollout shifts the buckets by rotation, so that the same clients are not always first. It is coprime with buckets,
 	// and must be equal on all nodes.
 	rotation = 37
 )
