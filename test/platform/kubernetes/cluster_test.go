@@ -43,7 +43,7 @@ var (
 	inMemory   = filepath.Join(work, "memory") // a tmpfs
 	adminToken = rand.Text()
 
-	// shared holds the three machines on which pods run by default. No test may disturb them; see newPool.
+	// Pods run on these three machines by default. No test may disturb them; see newPool.
 	shared pool
 )
 

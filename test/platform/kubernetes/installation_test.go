@@ -31,13 +31,13 @@ const app = "shop"
 var (
 	chart = filepath.Join(root, "deploy", "helm", "segue")
 
-	// testValues are the Helm flags for the values that differ from the chart's defaults.
+	// These Helm flags set the values that differ from the chart's defaults.
 	testValues = []string{"--set", "image.repository=" + repository + ",image.tag=" + first +
 		",cpu=10m,keepers.cpu=10m,settings.rollout-stage-time=5s,settings.rollout-bake=10s"}
 
 	nameCount atomic.Int64
 
-	// podClient reaches pods by their IP addresses.
+	// This client reaches pods by their IP addresses.
 	podClient = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 )
 
