@@ -15,6 +15,9 @@ import (
 func idleProcesses(t *testing.T, c *nodes) {
 	t.Helper()
 
+	// On several processors, the heap varies by up to 60 kB between runs, which is more than the margin below.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
 	ctx, n := c.ctx, c.Node(0)
 
 	const (
