@@ -73,28 +73,35 @@ func (f failure) median(t *testing.T, version string, line []string) time.Durati
 	return (outages[(*kills-1)/2] + outages[*kills/2]) / 2
 }
 
-// TestOutages measures the outages of the baseline and the current version side by side. It fails on a failed call or a lost
-// write, never on a duration.
+// TestOutages measures the outages of the baseline and the current version side by side, and those of a lost machine also
+// with the default --failover-after. It fails on a failed call or a lost write, never on a duration.
 //
 //nolint:tparallel // the measurement must not overlap another test
 func TestOutages(t *testing.T) {
 	for _, f := range failures {
-		former, current := program(t, "baseline"), program(t, "current")
+		former, usual := program(t, "baseline"), program(t, "current")
+
+		current := usual
 		if !f.restarts {
-			current = append(current, short)
+			current = program(t, "current", short)
 		}
 
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 
 			var (
-				both          sync.WaitGroup
+				group         sync.WaitGroup
 				before, after time.Duration
 			)
 
-			both.Go(func() { before = f.median(t, "baseline", former) })
-			both.Go(func() { after = f.median(t, "current", current) })
-			both.Wait()
+			group.Go(func() { before = f.median(t, "baseline", former) })
+			group.Go(func() { after = f.median(t, "current", current) })
+
+			if !f.restarts {
+				group.Go(func() { f.median(t, "default", usual) })
+			}
+
+			group.Wait()
 
 			t.Logf("%s: median %v, baseline %v, ratio %.2f", f.name, after, before, after.Seconds()/before.Seconds())
 		})
