@@ -235,7 +235,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	case v.Epoch != r.replacement.epoch:
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
-		r.target.upToDate = r.replacement.commits
+		r.target.upToDate = r.replacement.commits // the copy is always current here, but the flag also permits the commit
 		r.replacement = replacement{}
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.claim(out)

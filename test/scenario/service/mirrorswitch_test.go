@@ -45,7 +45,7 @@ func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 
 	x := beginSwitch(t, c, s.leads)
-	time.Sleep(s.delay)
+	time.Sleep(s.delay) // simulated time, which selects the log entry that the crash follows
 
 	if !s.restarts {
 		c.Partition(x.owner)
@@ -80,7 +80,7 @@ func TestOwnerMissesTheCommitOfItsStandby(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := testcluster.New(t, testcluster.Config{Latency: time.Millisecond})
 				x := beginSwitch(t, c, false)
-				time.Sleep(delay)
+				time.Sleep(delay) // simulated time, which selects the log entry that the cut follows
 
 				host := func(n *testcluster.Node) *memnet.Host { return c.Host(x.configs[n.Name().String()].Name) }
 				c.Network().Cut(host(x.owner), host(x.mirror))
