@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/testkit/latency"
 	"github.com/segue-cluster/segue/internal/testkit/ports"
 )
 
@@ -22,6 +24,9 @@ type Fleet struct {
 	Dir    string // has the cookie, the data directories and by default the logs
 	Cookie string // the cookie's file
 	Token  string // for the admin clients of new nodes
+
+	// Latency, if set before the first node starts, delays all traffic between nodes. Clients are not delayed.
+	Latency *latency.Network
 }
 
 // New returns a fleet in an existing directory, and writes its cookie.
@@ -63,13 +68,53 @@ func (f *Fleet) NewNode(name string) (*Node, error) {
 // Start runs a command with the flags for the node's cookie, addresses and data directory appended.
 // The previous process must have exited. Start does not wait for readiness.
 func (n *Node) Start(c Command) (err error) {
+	bind := []string{n.Addrs.Gossip, n.Addrs.Data}
+
+	if n.fleet.Latency != nil {
+		bind, err = ports.Free(len(bind))
+		if err != nil {
+			return err
+		}
+
+		c = n.behindProxies(c, bind[0], bind[1])
+	}
+
 	c.Args = slices.Concat(c.Args, []string{
-		"--cookie-file", n.fleet.Cookie, "--data-dir", n.DataDir, "--bind", n.Addrs.Gossip, "--data", n.Addrs.Data,
+		"--cookie-file", n.fleet.Cookie, "--data-dir", n.DataDir, "--bind", bind[0], "--data", bind[1],
 		"--admin", n.Addrs.Admin, "--gateway", n.Addrs.Gateway, "--ops", n.Addrs.Ops,
 	})
 	n.Process, err = n.fleet.Start(n.Name, c)
 
 	return err
+}
+
+// behindProxies forwards the node's addresses to those that a command binds, for as long as its process runs.
+func (n *Node) behindProxies(c Command, gossip, data string) Command {
+	_, dataPort, _ := net.SplitHostPort(n.Addrs.Data)
+	c.Args = slices.Concat(c.Args, []string{"--advertise", n.Addrs.Gossip, "--advertise-data-port", dataPort})
+
+	launch := c.Launch
+	c.Launch = func(run func() error) error {
+		stopGossip, err := n.fleet.Latency.Forward(n.Addrs.Gossip, gossip)
+		if err != nil {
+			return err
+		}
+		defer stopGossip()
+
+		stopData, err := n.fleet.Latency.Forward(n.Addrs.Data, data)
+		if err != nil {
+			return err
+		}
+		defer stopData()
+
+		if launch != nil {
+			return launch(run)
+		}
+
+		return run()
+	}
+
+	return c
 }
 
 // Probe returns nil if a path on the node's ops address, such as /readyz, answers with status 200.
