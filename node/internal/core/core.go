@@ -108,7 +108,7 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 			Time:        cfg.Time.Instant,
 			Log:         cfg.Log,
 			TrimResidue: peers.TrimResidue,
-			PatchBudget: image.PatchBudget(cfg.Memory.Usage().Limit),
+			PatchBudget: func() int64 { return image.PatchBudget(cfg.Memory.Limit()) },
 			Consent:     consent,
 		},
 		Pending: pending.NewTable(),

@@ -30,7 +30,8 @@ type Codec struct {
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes.
-	PatchBudget int64
+	// Without it, no patches are made.
+	PatchBudget func() int64
 	// Consent says which changes of major version an operator has accepted. If it is nil, none is.
 	Consent Consent
 

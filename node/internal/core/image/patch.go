@@ -179,7 +179,7 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 	b.link = link
 	b.record = whole
 	b.bytes = int64(cap(whole.Bytes) + memo)
-	if !x.bases.reserve(b, x.PatchBudget) {
+	if x.PatchBudget == nil || !x.bases.reserve(b, x.PatchBudget()) {
 		return wholePatch(whole), nil
 	}
 

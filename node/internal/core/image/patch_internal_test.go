@@ -35,7 +35,8 @@ func TestPatchesNeedTheirBaseAtThePeer(t *testing.T) {
 	)
 
 	x, c := newTestCodec(NewKind(schema.MustDefine[cart]("cargo", 1)))
-	x.Now, x.PatchBudget = func() int64 { return now }, PatchBudget(0)
+	budget := PatchBudget(0)
+	x.Now, x.PatchBudget = func() int64 { return now }, func() int64 { return budget }
 	c.Create(state)
 
 	peer := handoff.Peer{Node: segue.NodeID{1}, Inc: 1}
@@ -56,8 +57,8 @@ func TestPatchesNeedTheirBaseAtThePeer(t *testing.T) {
 		{func() { now += int64(handoff.PatchWindow) + 1 }, first},
 		{introduce("an older release"), whole},
 		{introduce(ExtPatches), first},
-		{func() { x.PatchBudget = 1000 }, whole},
-		{func() { x.PatchBudget = PatchBudget(0) }, first},
+		{func() { budget = 1000 }, whole},
+		{func() { budget = PatchBudget(0) }, first},
 		{nil, small},
 	} {
 		if step.before != nil {

@@ -1,6 +1,7 @@
 package memlimit
 
 import (
+	"errors"
 	"io/fs"
 	"path"
 	"slices"
@@ -13,19 +14,27 @@ const unlimited = 1 << 62
 
 // A hierarchy names the files of one version of the cgroup memory controller.
 type hierarchy struct {
-	controller, mount, limit, usage, statPrefix string
+	controller, mount, usage, statPrefix string
+	limits                               []string // the lowest applies
+}
+
+// A cgroupFS reads the files of cgroups.
+type cgroupFS struct {
+	root   fs.FS
+	failed bool // a file could not be read for now
 }
 
 // cgroupUsage returns the reading of the program's cgroup, or of the ancestor with the
-// lowest limit, without the page cache. It is zero if there is no limit.
-func cgroupUsage(root fs.FS) Usage {
-	var lowest Usage
-
-	groups := readText(root, "proc/self/cgroup")
+// lowest limit, without the page cache. It is zero if there is no limit. The reading is invalid if ok is false, as
+// when the program has run out of file descriptors.
+func cgroupUsage(system fs.FS) (lowest Usage, ok bool) {
+	root := &cgroupFS{root: system}
+	groups := root.readText("proc/self/cgroup")
 
 	for _, h := range [...]hierarchy{
-		{"", "sys/fs/cgroup", "memory.max", "memory.current", ""},
-		{"memory", "sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_"},
+		// Above memory.high, the kernel throttles a program so much that its node would lose its lease.
+		{"", "sys/fs/cgroup", "memory.current", "", []string{"memory.max", "memory.high"}},
+		{"memory", "sys/fs/cgroup/memory", "memory.usage_in_bytes", "total_", []string{"memory.limit_in_bytes"}},
 	} {
 		// In a container, the program's cgroup may be mounted as the root, which the walk upwards also reaches.
 		for dir := h.directory(groups); strings.HasPrefix(dir, h.mount); dir = path.Dir(dir) {
@@ -35,7 +44,7 @@ func cgroupUsage(root fs.FS) Usage {
 		}
 	}
 
-	return lowest
+	return lowest, !root.failed
 }
 
 // directory finds the program's group in the text of /proc/self/cgroup, "" if it has none.
@@ -49,15 +58,22 @@ func (h hierarchy) directory(groups string) string {
 	return ""
 }
 
-func (h hierarchy) read(root fs.FS, dir string) Usage {
-	limit := number(readText(root, path.Join(dir, h.limit)))
-	if limit == 0 || limit >= unlimited {
+func (h hierarchy) read(root *cgroupFS, dir string) Usage {
+	limit := uint64(unlimited)
+
+	for _, name := range h.limits {
+		if n := number(root.readText(path.Join(dir, name))); n > 0 {
+			limit = min(limit, n)
+		}
+	}
+
+	if limit == unlimited {
 		return Usage{}
 	}
 
-	used := number(readText(root, path.Join(dir, h.usage)))
+	used := number(root.readText(path.Join(dir, h.usage)))
 
-	for line := range strings.Lines(readText(root, path.Join(dir, "memory.stat"))) {
+	for line := range strings.Lines(root.readText(path.Join(dir, "memory.stat"))) {
 		// Subtract the reclaimable caches. These counters exclude tmpfs, which the kernel cannot reclaim.
 		switch key, value, _ := strings.Cut(line, " "); key {
 		case h.statPrefix + "active_file", h.statPrefix + "inactive_file", "slab_reclaimable":
@@ -69,9 +85,11 @@ func (h hierarchy) read(root fs.FS, dir string) Usage {
 }
 
 // readText returns "" for a file that this system lacks.
-func readText(root fs.FS, name string) string {
-	b, err := fs.ReadFile(root, name)
+func (c *cgroupFS) readText(name string) string {
+	b, err := fs.ReadFile(c.root, name)
 	if err != nil {
+		c.failed = c.failed || (!errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission))
+
 		return ""
 	}
 

@@ -30,8 +30,8 @@ type Meter interface {
 	Usage() Usage
 	// Charge reports an allocation that the reading may not show yet. A negative size cancels an earlier charge.
 	Charge(bytes int)
-	// Refresh does the slow part of measuring. It is called periodically.
-	Refresh()
+	// Refresh does the slow part of measuring. It is called periodically, and fails if it cannot apply a changed limit.
+	Refresh() error
 }
 
 // Func is a [Meter] whose readings are always current.
@@ -48,7 +48,7 @@ func (f Func) Usage() Usage {
 func (Func) Charge(int) {}
 
 // Refresh implements [Meter].
-func (Func) Refresh() {}
+func (Func) Refresh() error { return nil }
 
 // A Governor decides which work fits the memory of a node. Its methods may be called concurrently. All its errors
 // match [segue.ErrMemoryLimit].
@@ -60,8 +60,8 @@ type Governor struct {
 
 	meter    Meter
 	level    atomic.Uint32 // of the latest reading
-	limited  atomic.Bool
-	decoding atomic.Int64 // bytes reserved for the states that are being decoded
+	limit    atomic.Uint64 // of the latest reading
+	decoding atomic.Int64  // bytes reserved for the states that are being decoded
 	refusals atomic.Uint64
 	outboxes growth
 
@@ -93,9 +93,9 @@ func (g *Governor) requestBudget() int64 {
 func (g *Governor) Usage() Usage {
 	u := g.meter.Usage()
 
-	if level, limited := u.Level(), u.Limit > 0; level != g.Level() || limited != g.Limited() {
+	if level := u.Level(); level != g.Level() || u.Limit != g.Limit() {
 		g.level.Store(uint32(level))
-		g.limited.Store(limited)
+		g.limit.Store(u.Limit)
 	}
 
 	return u
@@ -105,7 +105,10 @@ func (g *Governor) Usage() Usage {
 func (g *Governor) Level() Level { return Level(g.level.Load()) }
 
 // Limited reports whether the latest reading had a limit.
-func (g *Governor) Limited() bool { return g.limited.Load() }
+func (g *Governor) Limited() bool { return g.Limit() > 0 }
+
+// Limit returns the limit of the latest reading, or 0 for none.
+func (g *Governor) Limit() uint64 { return g.limit.Load() }
 
 // Capacity returns [Usage.Capacity] for the current reading.
 func (g *Governor) Capacity() uint64 { return g.Usage().Capacity() }
@@ -185,7 +188,9 @@ func (g *Governor) Run(ctx context.Context, log *slog.Logger) {
 	var wasLow, wasFull bool
 
 	for clock.Pause(ctx, pollEvery) {
-		g.meter.Refresh()
+		if err := g.meter.Refresh(); err != nil {
+			log.ErrorContext(ctx, "failed to follow the container's memory limit", "err", err)
+		}
 
 		u, low := g.Usage(), g.Headroom() != nil
 		full := u.Level() >= Full || (wasFull && low) // logged once per episode

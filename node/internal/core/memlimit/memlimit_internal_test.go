@@ -33,12 +33,15 @@ func TestCgroupUsage(t *testing.T) {
 		"v2 limit of an ancestor": {system("0::/pod/node\n", map[string]string{
 			"pod/node/memory.max": "max", "pod/memory.max": "500", "pod/memory.current": "100", "memory.max": "900",
 		}), Usage{100, 500}},
+		"v2 high below max": {system("0::/\n", map[string]string{"memory.max": "900", "memory.high": "700"}), Usage{0, 700}},
+		"v2 high above max": {system("0::/\n", map[string]string{"memory.max": "900", "memory.high": "950"}), Usage{0, 900}},
+		"v2 only high":      {system("0::/\n", map[string]string{"memory.max": "max", "memory.high": "700"}), Usage{0, 700}},
 		"v1 mounted as root": {system("4:memory:/docker/abc\n", map[string]string{
 			"memory/memory.limit_in_bytes": "1000", "memory/memory.usage_in_bytes": "800", "memory/memory.stat": "inactive_file 1\ntotal_inactive_file 300",
 		}), Usage{500, 1000}},
 		"v1 unlimited": {system("4:memory:/\n", map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712"}), Usage{}},
 	} {
-		if got := cgroupUsage(tt.root); got != tt.want {
+		if got, ok := cgroupUsage(tt.root); !ok || got != tt.want {
 			t.Errorf("%s: cgroupUsage() = %#v, want %#v", name, got, tt.want)
 		}
 	}
@@ -52,6 +55,7 @@ func TestProgram(t *testing.T) {
 		p := &Program{
 			root: system("0::/\n", map[string]string{"memory.max": "1000", "memory.current": "600"}),
 			read: func() heap { return h }, collect: func() { h.live, h.cycles = h.objects, h.cycles+1 },
+			resize: func(uint64) error { return nil },
 		}
 		expect := func(when string, want Usage) {
 			t.Helper()

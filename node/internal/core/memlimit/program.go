@@ -12,6 +12,8 @@ import (
 const (
 	sampleEvery = time.Millisecond // minimum time between readings of the runtime's metrics
 	cgroupEvery = 5 * time.Second
+	// The cgroup is read early once the program has grown by this fraction of its limit, which may have been lowered.
+	cgroupStep = 32
 	// After a forced collection, the next waits this many times its duration, and at
 	// least minRest.
 	restFactor = 20
@@ -58,9 +60,11 @@ type Program struct {
 	root    fs.FS
 	read    func() heap
 	collect func()
+	resize  func(container uint64) error // adjusts the runtime's limit
 
 	// Owned by the caller of Refresh.
 	nextCgroup, nextCollection time.Time
+	nextMapped                 uint64 // the size of the program at which the cgroup is read early
 
 	mu      sync.Mutex // guards the fields below
 	heap    heap
@@ -71,8 +75,8 @@ type Program struct {
 
 // NewProgram returns a meter that has taken its first reading.
 func NewProgram() *Program {
-	p := &Program{root: os.DirFS("/"), read: readHeap, collect: runtime.GC}
-	p.Refresh()
+	p := &Program{root: os.DirFS("/"), read: readHeap, collect: runtime.GC, resize: runtimeLimit.derive}
+	_ = p.Refresh() // [DeriveSoftLimit] reports the same error
 
 	return p
 }
@@ -99,29 +103,48 @@ func (p *Program) Charge(bytes int) {
 
 // Refresh implements [Meter]. Near the limit it forces a collection: the runtime does not
 // know the cgroup limit, and an idle program would take minutes to notice freed state.
-func (p *Program) Refresh() {
+func (p *Program) Refresh() (err error) {
 	began := time.Now()
-	if !began.Before(p.nextCgroup) {
+	if !began.Before(p.nextCgroup) || p.hasGrown() {
 		p.nextCgroup = began.Add(cgroupEvery)
-		p.readLimits()
+		err = p.readLimits()
 	}
 
 	if began.Before(p.nextCollection) || !p.mayBeLow() {
-		return
+		return err
 	}
 
 	p.collect()
 	p.nextCollection = time.Now().Add(max(restFactor*time.Since(began), minRest))
+
+	return err
 }
 
-func (p *Program) readLimits() {
-	group := cgroupUsage(p.root)
+func (p *Program) hasGrown() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.outside.Limit > 0 && p.heap.mapped > p.nextMapped
+}
+
+func (p *Program) readLimits() (err error) {
+	group, ok := cgroupUsage(p.root)
+	if !ok {
+		return nil // the previous reading stays
+	}
+
+	if group.Limit != p.outside.Limit { // only this goroutine changes p.outside
+		err = p.resize(group.Limit)
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	p.sample()
 	p.outside = Usage{Used: group.Used - min(group.Used, p.heap.mapped), Limit: group.Limit}
+	p.nextMapped = p.heap.mapped + group.Limit/cgroupStep
+
+	return err
 }
 
 // mayBeLow reports whether memory would be low if all heap objects were live.

@@ -42,7 +42,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		}
 
 		if !w.shared() {
-			w.layouts.plan(j, w.Images.PatchBudget/2)
+			w.layouts.plan(j, w.Images.PatchBudget()/2)
 		}
 
 		size += j.written()
