@@ -257,7 +257,7 @@ func TestEnvironment(t *testing.T) {
 		{"postgres.enabled=true", false, "shop", "SEGUE_DURABILITY", "sync"},
 		{"postgres.enabled=true,settings.durability=async", false, "shop", "SEGUE_DURABILITY", "async"},
 		{"postgres.enabled=true", false, "shop", "DATABASE_URL", "database-url"},
-		{"memory=1Gi", false, "shop", "GOMEMLIMIT", "943718KiB"},
+		{"memory=1Gi", false, "shop", "GOMEMLIMIT", ""}, // a fixed value would outlast a resize of the pod
 		{"settings.rollout-gates={errors}", false, "shop", "SEGUE_ROLLOUT_RESOURCES", "true"},
 		{"settings.rollout-stages={10,100}", false, "shop", "SEGUE_ROLLOUT_STAGES", "10,100"},
 		{`settings.rollout-gates=http://p/?query=a{b="c"}<1: #`, false, "shop", "SEGUE_ROLLOUT_GATES", `http://p/?query=a{b="c"}<1: #`},

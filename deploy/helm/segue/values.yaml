@@ -79,8 +79,8 @@ progressDeadlineSeconds: 900
 # Must exceed the preStop delay plus the grace period; raise it with drain-timeout.
 terminationGracePeriodSeconds: 390
 
-# Both request and limit, because an evicted pod loses its unmirrored state. GOMEMLIMIT is 90%
-# of it. Whole Mi or Gi.
+# Both request and limit, because an evicted pod loses its unmirrored state. A node derives
+# GOMEMLIMIT from it, also after a resize; before Segue 0.5.0, set that in env. Whole Mi or Gi.
 memory: 256Mi
 cpu: 250m
 

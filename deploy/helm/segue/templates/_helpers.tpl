@@ -158,12 +158,6 @@ Service must be their seed, and no state may outlive the pods, except in the dat
     resources: {requests: {storage: {{ quote .storage }}}}
 {{- end -}}
 
-{{/* 90% of a quantity in Mi or Gi. */}}
-{{- define "segue.goMemLimit" -}}
-{{- $mebibytes := mul (regexFind "^[0-9]+" . | atoi) (ternary 1024 1 (hasSuffix "Gi" .)) -}}
-{{- div (mul $mebibytes 1024 9) 10 }}KiB
-{{- end -}}
-
 {{/*
 The pod template of a workload. It takes root, component ("service" or "keeper"), labels (of the
 selector), image, memory, cpu, workload (its name), settings and env.
@@ -261,7 +255,6 @@ spec:
       args: {{ toJson $values.args }}
       {{- end }}
       env:
-        - {name: GOMEMLIMIT, value: {{ include "segue.goMemLimit" .memory }}}
         - {name: SEGUE_EXPECT, valueFrom: {configMapKeyRef: {name: {{ $name }}-formation, key: {{ quote .workload }}, optional: true}}}
         - {name: SEGUE_FORM_AGAIN, valueFrom: {configMapKeyRef: {name: {{ $name }}-formation, key: "{{ .workload }}.again", optional: true}}}
         - {name: SEGUE_HELM_RELEASE, value: "{{ .root.Release.Namespace }}/{{ .root.Release.Name }}"}
