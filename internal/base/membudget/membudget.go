@@ -1,5 +1,5 @@
 // Package membudget shares a node's free memory between its requests. A request claims memory
-// before it allocates it, and is refused if there is too little.
+// before it allocates it, and is refused if there is too little. A reply stays claimed until it is written.
 package membudget
 
 import (
@@ -18,6 +18,8 @@ const Allowance = 64 << 10
 type Pool struct {
 	// Budget returns the bytes that all claims may hold now, or a negative number for no limit. Required.
 	Budget func() int64
+	// Refused is called for each refused reply. Optional.
+	Refused func()
 
 	claimed atomic.Int64
 }

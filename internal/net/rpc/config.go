@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -52,6 +53,9 @@ type Config struct {
 	// FlushTimeout bounds the final write of the send queue when the connection is stopped. Default
 	// [DefaultFlushTimeout].
 	FlushTimeout time.Duration
+
+	// Memory counts large replies until they are written. Default: they are not counted.
+	Memory *membudget.Pool
 
 	// Logger receives a record when a connection fails. Default: discard.
 	Logger *slog.Logger

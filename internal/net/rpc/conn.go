@@ -40,6 +40,7 @@ type Conn struct {
 	last           uint64 // id of the last request
 	newest         uint64 // id of the frame queued last, or 0 if that frame expects no reply
 	out            queue
+	counted        int           // the memory of out that is counted in Config.Memory
 	space          chan struct{} // closed when out is emptied; nil if no sender is waiting
 	checkScheduled bool          // slowTimer is armed
 	serving        int           // requests of the peer without a reply
@@ -418,7 +419,8 @@ func (c *Conn) fail(cause error) {
 		}
 	}
 
-	c.out = queue{}
+	c.cfg.Memory.Count(-c.counted)
+	c.out, c.counted = queue{}, 0
 }
 
 // signal wakes the one goroutine that waits on a channel of capacity 1.

@@ -5,6 +5,9 @@ import "github.com/segue-cluster/segue/internal/wire"
 // keepBuffer is the size of the largest buffer that is reused, in bytes.
 const keepBuffer = 2 << 20
 
+// queueCopies is the memory of a queue as a multiple of its size, because a buffer is copied when it grows.
+const queueCopies = 2
+
 // A queue collects frames that will leave in one write. It is not safe for
 // concurrent use.
 type queue struct {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -133,6 +134,8 @@ func (c *Conn) write() {
 // released during the write.
 func (c *Conn) writeQueued() {
 	batch, stopping := c.out.take(c.spare), c.stopping
+	counted := c.counted
+	c.counted = 0
 
 	if c.space != nil {
 		close(c.space)
@@ -147,6 +150,8 @@ func (c *Conn) writeQueued() {
 	} else if stopping {
 		c.fail(ErrStopped)
 	}
+
+	c.cfg.Memory.Count(-counted)
 
 	if cap(batch) > keepBuffer {
 		batch = nil
@@ -343,6 +348,11 @@ func (c *Conn) reply(id uint64, t wire.FrameType, body []byte) {
 
 	overflow := c.out.size() > c.cfg.MaxReplies
 	if !overflow {
+		if len(body) > membudget.Allowance {
+			c.counted += queueCopies * len(body)
+			c.cfg.Memory.Count(queueCopies * len(body))
+		}
+
 		c.push(t, id, body, nil)
 	}
 

@@ -11,7 +11,7 @@ import (
 
 // ServeRPC serves the calls and requests of one peer.
 func (s *Subsystem) ServeRPC(ctx context.Context, conn net.Conn, remote segue.NodeID) {
-	c, err := rpc.NewConn(conn, rpc.Config{Logger: s.core.Log, Handler: func(
+	c, err := rpc.NewConn(conn, rpc.Config{Logger: s.core.Log, Memory: s.core.Memory.Requests, Handler: func(
 		ctx context.Context, t wire.FrameType, body []byte, reply func(wire.FrameType, []byte),
 	) {
 		if t == wire.Call {

@@ -117,6 +117,8 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 		Mux:     &peer.Mux{},
 	}
 
+	s.Pending.Memory = s.Memory.Requests
+
 	s.AddTask("cluster", cl.Run)
 	s.AddPassiveLoop(func(ctx context.Context) { s.Memory.Run(ctx, s.Log) })
 	s.AddLoop(s.Catalogs.Run)

@@ -30,6 +30,8 @@ type Meter interface {
 	Usage() Usage
 	// Charge reports an allocation that the reading may not show yet. A negative size cancels an earlier charge.
 	Charge(bytes int)
+	// Collect asks for a garbage collection at one of the next calls of Refresh.
+	Collect()
 	// Refresh does the slow part of measuring. It is called periodically, and fails if it cannot apply a changed limit.
 	Refresh() error
 }
@@ -47,13 +49,16 @@ func (f Func) Usage() Usage {
 // Charge implements [Meter].
 func (Func) Charge(int) {}
 
+// Collect implements [Meter].
+func (Func) Collect() {}
+
 // Refresh implements [Meter].
 func (Func) Refresh() error { return nil }
 
 // A Governor decides which work fits the memory of a node. Its methods may be called concurrently. All its errors
 // match [segue.ErrMemoryLimit].
 type Governor struct {
-	// Requests is the memory for admin and gateway requests.
+	// Requests is the memory for admin and gateway requests, and for all replies that are not written yet.
 	Requests *membudget.Pool
 	// LastResort reports whether a moving shard or a missing mirror has no other node to go to. It is optional, and set before use.
 	LastResort func() bool
@@ -73,7 +78,7 @@ type Governor struct {
 // NewGovernor returns a governor that reads m.
 func NewGovernor(m Meter) *Governor {
 	g := &Governor{meter: m}
-	g.Requests = &membudget.Pool{Budget: g.requestBudget}
+	g.Requests = &membudget.Pool{Budget: g.requestBudget, Refused: g.refusedTransient}
 	g.Usage()
 
 	return g
@@ -116,13 +121,20 @@ func (g *Governor) Capacity() uint64 { return g.Usage().Capacity() }
 // Charge is [Meter.Charge].
 func (g *Governor) Charge(bytes int) { g.meter.Charge(bytes) }
 
-// Refusals returns how many turns, new processes and followers were refused.
+// Refusals returns how many turns, new processes, followers and replies were refused.
 func (g *Governor) Refusals() uint64 { return g.refusals.Load() }
 
 func (g *Governor) refuse(u Usage) error {
 	g.refusals.Add(1)
 
 	return fmt.Errorf("%w (%s in use); retry later, add nodes or raise the limit", segue.ErrMemoryLimit, u)
+}
+
+// refusedTransient counts a refusal that can occur at a low level. Its cause may be garbage by now, which a node that refuses
+// its work would not collect for minutes.
+func (g *Governor) refusedTransient() {
+	g.refusals.Add(1)
+	g.meter.Collect()
 }
 
 func (g *Governor) admitBelow(level Level) error {
@@ -144,6 +156,21 @@ func (g *Governor) AdmitFollower() error {
 	}
 
 	return err
+}
+
+// AdmitCached returns an error if the answers that are cached for watchers may not grow by this size.
+func (g *Governor) AdmitCached(bytes int) error {
+	if bytes <= membudget.Allowance {
+		return nil
+	}
+
+	if u := g.Usage(); u.plus(uint64(bytes)).Level() >= Crowded {
+		return g.refuse(u)
+	}
+
+	g.Charge(bytes)
+
+	return nil
 }
 
 // AdmitState returns an error if incoming records of this size do not fit. As the last resort, a node accepts more

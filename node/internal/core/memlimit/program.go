@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -62,6 +63,8 @@ type Program struct {
 	collect func()
 	resize  func(container uint64) error // adjusts the runtime's limit
 
+	wanted atomic.Bool // Collect has been called since the last forced collection
+
 	// Owned by the caller of Refresh.
 	nextCgroup, nextCollection time.Time
 	nextMapped                 uint64 // the size of the program at which the cgroup is read early
@@ -101,6 +104,9 @@ func (p *Program) Charge(bytes int) {
 	p.charged = max(p.charged+bytes, 0)
 }
 
+// Collect implements [Meter].
+func (p *Program) Collect() { p.wanted.Store(true) }
+
 // Refresh implements [Meter]. Near the limit it forces a collection: the runtime does not
 // know the cgroup limit, and an idle program would take minutes to notice freed state.
 func (p *Program) Refresh() (err error) {
@@ -110,7 +116,7 @@ func (p *Program) Refresh() (err error) {
 		err = p.readLimits()
 	}
 
-	if began.Before(p.nextCollection) || !p.mayBeLow() {
+	if began.Before(p.nextCollection) || (!p.wanted.Swap(false) && !p.mayBeLow()) {
 		return err
 	}
 

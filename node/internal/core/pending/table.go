@@ -6,9 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 )
 
 // An Outcome is one node's response to a request: a reply, a refusal or a redirect.
@@ -61,6 +63,9 @@ type Table struct {
 	outcomes  sync.Pool   // reusable *Outcome values for callbacks
 	scanDue   atomic.Bool // a scan is due
 	scanTimer *time.Timer
+	held      sync.Map // weak pointer to the first byte of a reply -> *membudget.Claim
+
+	Memory *membudget.Pool // for [Table.Hold]; optional, and set before use
 }
 
 const stripes = 64
@@ -152,6 +157,10 @@ func (t *Table) remove(id handoff.Ticket) (w *Waiter, then func(*Outcome), ok bo
 
 // Complete passes the outcome of an effect to its waiter or callback, if the request is still pending.
 func (t *Table) Complete(e *handoff.Effect, v *handoff.View, token func(handoff.Token) segue.Token) {
+	if reply := e.Reply.Body.Bytes; len(reply) > membudget.Allowance {
+		t.release(weak.Make(&reply[0]))
+	}
+
 	w, then, ok := t.remove(e.Ticket)
 
 	switch {

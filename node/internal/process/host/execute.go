@@ -50,6 +50,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 	u.begin()
 	h.snapshot(p, e, &was)
 	res := h.runTurn(p, b, e, token, &ran)
+	h.holdReply(p, b, e, &res)
 	h.rollBack(p, &was, e, to, &res)
 	u.finish(&res)
 

@@ -1,6 +1,10 @@
 package host
 
-import "github.com/segue-cluster/segue/handoff"
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue/handoff"
+)
 
 // A Need says what a turn requires of the state of its process.
 type Need uint8
@@ -42,4 +46,16 @@ func (h *Host) admitTurn(p *process, b *builtin, e *handoff.Effect) error {
 	}
 
 	return err
+}
+
+// holdReply turns the outcome of a read into a refusal if there is no memory for its reply. The host's own turns are exempt,
+// and so is a delegated process, whose replies are limited by the backpressure of its session.
+func (h *Host) holdReply(p *process, b *builtin, e *handoff.Effect, res *handoff.Ran) {
+	if numbered(e) || e.Mode != handoff.Local || (b != nil && b.command == nil) {
+		return
+	}
+
+	if err := h.pending.Hold(res.Reply.Body.Bytes); err != nil {
+		*res = skip(fmt.Errorf("%s: %w", p.Addr, err))
+	}
 }
