@@ -64,6 +64,6 @@ func serveGatewayDocument(o Options) http.HandlerFunc {
 		limited.StreamTypes = slices.DeleteFunc(slices.Clone(o.StreamTypes), func(s Stream) bool {
 			return !slices.Contains(limits.kinds, s.Kind)
 		})
-		writeJSON(w, http.StatusOK, describeGateway(limited))
+		writeJSON(w, r, http.StatusOK, describeGateway(limited))
 	}
 }

@@ -75,7 +75,7 @@ func readHandler[Resp any](a *adminHandler, read func(r *http.Request) (Resp, er
 			return
 		}
 
-		writeJSON(w, http.StatusOK, v)
+		writeJSON(w, r, http.StatusOK, v)
 	}
 }
 
@@ -101,7 +101,7 @@ func changeHandler[Req, Resp any](a *adminHandler, status int, change changeFunc
 			return
 		}
 
-		writeJSON(w, status, v)
+		writeJSON(w, r, status, v)
 	}
 }
 

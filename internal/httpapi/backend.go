@@ -204,7 +204,7 @@ type Position struct {
 	Leader string // name of the leader, "" if the node sees none: then the table may be stale
 }
 
-// A Caller runs calls to processes.
+// A Caller runs calls to processes. It adds a reply to the memory claim of its context, if that has one.
 type Caller interface {
 	// Call sends a message to the owner of a process and returns the reply. The body is undecoded JSON and may be
 	// empty; form gives its schema version. The requestID is the client's idempotency key, or "". The context

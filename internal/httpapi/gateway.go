@@ -71,7 +71,11 @@ func Gateway(c Caller, o Options) *Guard {
 }
 
 func (g *gateway) call(w http.ResponseWriter, r *http.Request) {
-	res, err := g.run(w, r)
+	memory := &membudget.Claim{Pool: g.o.Memory}
+	defer memory.Release()
+
+	res, err := g.run(w, r, memory)
+	memory.Keep(cap(res.Body))
 
 	if res.Owner != "" {
 		w.Header().Set(headerOwner, res.Owner)
@@ -91,7 +95,7 @@ func (g *gateway) call(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (g *gateway) run(w http.ResponseWriter, r *http.Request) (_ Result, err error) {
+func (g *gateway) run(w http.ResponseWriter, r *http.Request, memory *membudget.Claim) (_ Result, err error) {
 	to, message, err := ParseCallPath(r.URL.EscapedPath())
 	if err != nil {
 		return Result{}, err
@@ -120,10 +124,7 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (_ Result, err err
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 
-	memory := membudget.Claim{Pool: g.o.Memory}
-	defer memory.Release()
-
-	body, err := readBody(w, r, &memory, g.o.MaxBody, adviceMaxBody)
+	body, err := readBody(w, r, memory, g.o.MaxBody, adviceMaxBody)
 	if err != nil {
 		return Result{}, err
 	}
@@ -134,7 +135,7 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (_ Result, err err
 		return Result{}, err
 	}
 
-	return g.c.Call(ctx, to, message, body, id, form)
+	return g.c.Call(membudget.With(ctx, memory), to, message, body, id, form)
 }
 
 // formOf returns the schema versions and the integer format that a request asks for. It rejects any other query

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,8 +23,14 @@ import (
 // bodyTimeout is how long a body may take to come in.
 const bodyTimeout = 10 * time.Second
 
-// writeJSON sends v as the response.
-func writeJSON(w http.ResponseWriter, status int, v any) {
+// A client is disconnected if it does not take a part of a response in time, so that it cannot hold the memory for ever.
+const (
+	responsePart    = 256 << 10
+	responseTimeout = time.Minute
+)
+
+// writeJSON sends v as the response, and claims its memory until then. Only a read can be refused for lack of that.
+func writeJSON(w http.ResponseWriter, r *http.Request, status int, v any) {
 	var buf bytes.Buffer
 
 	enc := json.NewEncoder(&buf)
@@ -35,6 +42,16 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 		return
 	}
 
+	memory := membudget.Of(r.Context())
+	if r.Method == http.MethodGet {
+		if err := memory.AdmitReply(buf.Len()); err != nil {
+			writeProblem(w, ProblemOf(err))
+
+			return
+		}
+	}
+
+	memory.Keep(buf.Len())
 	writeBytes(w, status, "application/json", buf.Bytes())
 }
 
@@ -58,7 +75,22 @@ func writeBytes(w http.ResponseWriter, status int, mediaType string, b []byte) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_, _ = w.Write(b) // fails only if the client has disconnected
+
+	if len(b) <= membudget.Allowance/membudget.ReplyCopies { // it holds no claim
+		_, _ = w.Write(b) // fails only if the client has disconnected
+
+		return
+	}
+
+	rc := http.NewResponseController(w)
+
+	for part := range slices.Chunk(b, responsePart) {
+		_ = rc.SetWriteDeadline(time.Now().Add(responseTimeout)) // the server clears it after the response
+
+		if _, err := w.Write(part); err != nil {
+			return
+		}
+	}
 }
 
 // bodyCopies is the memory that a body needs while it is read, checked and passed on, as a multiple of its size.

@@ -166,7 +166,7 @@ func (d *document) contentOf(t reflect.Type, media ...string) content {
 func serveDocument(build func() *document) http.HandlerFunc {
 	once := sync.OnceValue(build)
 
-	return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, once()) }
+	return func(w http.ResponseWriter, r *http.Request) { writeJSON(w, r, http.StatusOK, once()) }
 }
 
 func describeAdmin(routes []route) *document {

@@ -52,7 +52,7 @@ func (g *Gateway) Call(
 	}
 
 	q := g.Router.Acquire()
-	q.Addr = to
+	q.Addr, q.Memory = to, membudget.Of(ctx)
 
 	err := g.fill(q, h, message, body, form)
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/crashlog"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -57,6 +58,10 @@ type Request struct {
 
 	Sender  segue.Address // set for a message between processes
 	Callers string        // the processes whose handlers wait for this request; see [handoff.Request]
+
+	// Memory, if set, is grown to cover the reply and its conversion to JSON. The caller releases it once that is written.
+	Memory       *membudget.Claim
+	refusedReply int // the size of a reply that Memory has refused
 
 	began time.Time // when it was first sent
 	first time.Time // start of the first attempt that may have run; zero if none

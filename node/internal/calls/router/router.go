@@ -40,6 +40,7 @@ type Router struct {
 
 	Sessions  *Sessions
 	Refusals  Refusals
+	replies   replySizes
 	envelopes sync.Pool // of *envelope
 	requests  sync.Pool // of *Request
 
@@ -184,7 +185,7 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 	for {
 		req.Age, req.Deadline = q.age(now), int64(q.until.Sub(now))
 
-		err := rt.try(ctx, q, req, hint)
+		err := rt.tryWithinMemory(ctx, q, req, hint)
 		hint = segue.NodeID{}
 		wait := backoff.Next()
 
