@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/node/internal/calls/gateway"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
@@ -47,20 +48,24 @@ func (s *socket) startCall(ctx context.Context, f *frame) error {
 	go func() {
 		defer close(done)
 
+		memory := &membudget.Claim{Pool: s.h.node.Memory}
+		defer memory.Release()
+
 		var reply []byte
 
 		err := isolate(func() (err error) {
-			reply, err = s.call(ctx, f, previous)
+			reply, err = s.call(ctx, f, previous, memory)
 
 			return err
 		})
 
+		memory.Keep(cap(reply))
 		s.endCall(addr, size, done)
 
 		if err != nil {
 			s.report(ctx, f.ID, eventEnd, err)
 		} else {
-			s.send(ctx, f.ID, eventOf(apiwire.EventAnswer, reply))
+			s.send(ctx, f.ID, answerOf(reply)...)
 		}
 	}()
 
@@ -88,7 +93,7 @@ func (s *socket) endCall(addr segue.Address, size int, done chan struct{}) {
 	}
 }
 
-func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}) (reply []byte, err error) {
+func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}, memory *membudget.Claim) (reply []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
@@ -107,6 +112,8 @@ func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}) (
 
 	q := s.h.node.Router.Acquire()
 	defer s.h.node.Router.Release(q)
+
+	q.Memory = memory
 
 	if err := g.fill(q, f, s.h.node.Memory); err != nil {
 		return nil, err

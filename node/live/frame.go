@@ -79,3 +79,8 @@ func parseFrame(text []byte) (*frame, error) {
 func eventOf(name string, data []byte) []byte {
 	return apiwire.Frame{Event: name, Data: apiwire.DataLine(data)}.Append(nil)
 }
+
+// answerOf returns the event of an answer in parts, so that the answer is not copied.
+func answerOf(data []byte) [][]byte {
+	return [][]byte{[]byte("event: " + apiwire.EventAnswer + "\ndata: "), apiwire.DataLine(data), []byte("\n\n")}
+}

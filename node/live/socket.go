@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	heartbeat  = 5 * time.Second
-	maxSilence = 3 * heartbeat // a page that does not answer, or does not read, for this long is disconnected
+	heartbeat   = 5 * time.Second
+	maxSilence  = 3 * heartbeat // a page that does not answer, or does not read, for this long is disconnected
+	maxBuffered = 16 << 10      // bytes of a message that are copied, to be sent as one frame
 )
 
 var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -162,15 +163,37 @@ func (s *socket) send(ctx context.Context, id uint32, events ...[]byte) bool {
 	defer writeBuffers.Put(buffer)
 
 	*buffer = append(strconv.AppendUint((*buffer)[:0], uint64(id), 10), '\n')
-	for _, event := range events {
+
+	// Canceling a write would close the whole socket. The heartbeat ends one that stalls.
+	ctx = context.WithoutCancel(ctx)
+
+	for i, event := range events {
+		if len(*buffer)+len(event) > maxBuffered {
+			return s.writeFragments(ctx, append([][]byte{*buffer}, events[i:]...))
+		}
+
 		*buffer = append(*buffer, event...)
 	}
 
-	// A json.RawMessage may hold invalid UTF-8, on which a browser would close the socket after each reconnect.
-	if !utf8.Valid(*buffer) {
-		*buffer = bytes.ToValidUTF8(*buffer, []byte("\uFFFD"))
+	return s.conn.Write(ctx, websocket.MessageText, validText(*buffer)) == nil
+}
+
+// writeFragments writes one message without copying its parts, which many pages may share.
+func (s *socket) writeFragments(ctx context.Context, parts [][]byte) bool {
+	w, err := s.conn.Writer(ctx, websocket.MessageText)
+
+	for i := 0; err == nil && i < len(parts); i++ {
+		_, err = w.Write(validText(parts[i]))
 	}
 
-	// Canceling a write would close the whole socket. The heartbeat ends one that stalls.
-	return s.conn.Write(context.WithoutCancel(ctx), websocket.MessageText, *buffer) == nil
+	return err == nil && w.Close() == nil
+}
+
+// validText replaces invalid UTF-8, which a json.RawMessage may hold. A browser would close the socket on it after each reconnect.
+func validText(text []byte) []byte {
+	if utf8.Valid(text) {
+		return text
+	}
+
+	return bytes.ToValidUTF8(text, []byte("\uFFFD"))
 }

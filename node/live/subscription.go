@@ -1,11 +1,11 @@
 package live
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
@@ -143,31 +143,29 @@ func (sub *subscription) watch(ctx context.Context, f *frame) error {
 	sub.attach(ctx, g)
 	sub.recheck(ctx)
 
-	answers := watch.Results(ctx, w, g.reply)
+	answers := watch.PrivateResults(ctx, w, g.reply)
 	if g.filter == nil {
 		answers = watch.JSONResults(ctx, w, g.quoted, g.reply)
 	}
 
-	var last []byte
+	// A hash stands for the last answer, which would take memory for each page.
+	seed, last := maphash.MakeSeed(), uint64(0)
 
 	for answer, err := range answers {
-		answer = apiwire.DataLine(answer)
-
-		switch {
+		switch hash := maphash.Bytes(seed, answer); {
 		case err != nil:
-			last = nil
-		case bytes.Equal(answer, last): // only what the filter hides has changed
+			last = 0
+		case hash == last: // only what the filter hides has changed
 			continue
 		default:
-			last = answer
+			last = hash
 		}
 
 		if err == nil || redact(err).Ran { // the query's error may reveal the state too
 			sub.admitWatcher(ctx, g.addr)
 		}
 
-		// The event is sent in parts to avoid copying an answer that many pages share.
-		if !sub.deliver(ctx, [][]byte{[]byte("event: " + apiwire.EventAnswer + "\ndata: "), answer, []byte("\n\n")}, err) {
+		if !sub.deliver(ctx, answerOf(answer), err) {
 			break
 		}
 	}

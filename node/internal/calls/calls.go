@@ -93,9 +93,10 @@ func (s *Subsystem) addSubscriptions(c *core.Subsystem, p *process.Subsystem) {
 		Lifecycle:   c.Lifecycle,
 		Peers:       c.Peers,
 		Router:      s.Router,
+		Memory:      c.Memory,
 		CallTimeout: c.CallTimeout,
 	})
-	s.Feeds = &follow.Service{Names: c.Kinds.Names, Router: s.Router, Watches: s.Watches, Log: c.Log}
+	s.Feeds = &follow.Service{Names: c.Kinds.Names, Router: s.Router, Watches: s.Watches, Memory: c.Memory, Log: c.Log}
 	s.Presence = &presence.Service{Names: c.Kinds.Names, Router: s.Router, Log: c.Log}
 
 	p.Host.Observe(presence.Observer(p.Host, c.Kinds.Kinds))

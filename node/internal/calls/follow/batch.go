@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/eventlog"
@@ -22,8 +23,9 @@ type Batch struct {
 	// Membership differs between two batches if a member may have lost its place in between.
 	Membership uint64
 
-	text  []byte // the server-sent events of the whole page
-	bytes int    // estimated memory of the whole page
+	text   []byte            // the server-sent events of the whole page
+	bytes  int               // estimated memory of the whole page
+	memory *membudget.Shared // claimed while followers are handling the page
 }
 
 // An Item is an event, a gap (events were missed) or a reset (the log does not recognize the follower's cursor).
@@ -124,7 +126,13 @@ func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from ev
 		}
 	}
 
+	b.memory = s.claimFor(&b)
+
 	return b, p.More, nil
+}
+
+func (s *Service) claimFor(b *Batch) *membudget.Shared {
+	return s.Memory.Requests.Share(b.bytes + cap(b.text))
 }
 
 // convert decodes an event or, if the format is JSON, replaces x.Data with the event's JSON.

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/eventlog"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 )
 
 const (
@@ -81,10 +82,15 @@ func (f *feed) Read(ctx context.Context, call watch.Caller) (again bool) {
 func (f *feed) Fail(err error) { f.publish(Batch{}, err) }
 
 func (f *feed) publish(b Batch, err error) {
+	maxBytes := windowBytes
+	if f.svc.Memory.Level() >= memlimit.Crowded {
+		maxBytes = crowdedWindowBytes
+	}
+
 	f.mu.Lock()
 
 	if err == nil {
-		f.window.add(b, time.Now())
+		f.window.add(b, time.Now(), maxBytes)
 	}
 
 	was := f.status

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
@@ -20,6 +21,7 @@ func (s *Service) Follow(ctx context.Context, t Topic, from eventlog.Start) iter
 	return func(yield func([]Batch, error) bool) {
 		f := follower{feed: s.join(t), from: from}
 		defer s.leave(f.feed)
+		defer f.release()
 
 		for {
 			list, err := f.next(ctx)
@@ -45,6 +47,12 @@ type follower struct {
 func (f *follower) next(ctx context.Context) ([]Batch, error) {
 	for ctx.Err() == nil {
 		changed, err := f.poll(ctx)
+		if !f.claim() {
+			clock.Pause(ctx, RetryPause)
+
+			continue
+		}
+
 		if len(f.list) > 0 {
 			f.from, f.reported = eventlog.Start{After: f.list[len(f.list)-1].end()}, nil
 
@@ -71,12 +79,39 @@ func (f *follower) next(ctx context.Context) ([]Batch, error) {
 	return nil, context.Cause(ctx)
 }
 
+// claim claims the memory of the batches in f.list, and drops those that do not fit. It reports false if it dropped all.
+func (f *follower) claim() bool {
+	for i := range f.list {
+		b := &f.list[i]
+		if f.feed.topic.Typed { // each follower renders its own view of the events
+			b.memory = f.feed.svc.claimFor(b)
+		}
+
+		if b.memory.Enter() != nil {
+			f.list = slices.Delete(f.list, i, len(f.list))
+
+			return i > 0
+		}
+	}
+
+	return true
+}
+
+// release empties f.list, and ends its claims.
+func (f *follower) release() {
+	for i := range f.list {
+		f.list[i].memory.Leave()
+	}
+
+	f.list = slices.Delete(f.list, 0, len(f.list))
+}
+
 // poll fills f.list. If the list stays empty, the returned channel signals when to poll again. The channel is nil
 // if the follower's own read from the owner failed.
 func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
-	clear(f.list)
+	f.release()
 
-	list, inside, seen := f.feed.look(f.from, f.list[:0])
+	list, inside, seen := f.feed.look(f.from, f.list)
 	f.list = list
 
 	switch {

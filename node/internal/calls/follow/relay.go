@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/core/eventlog"
@@ -41,13 +42,20 @@ func (r *Relay) Run(ctx context.Context, from eventlog.Start) {
 func (r *Relay) sendAnswer(ctx context.Context) (at eventlog.Position, ok bool) {
 	var reported error
 
+	memory := &membudget.Claim{Pool: r.Feeds.Memory.Requests}
+	defer memory.Release()
+
 	for {
-		reply, at, err := r.Query(ctx)
+		reply, at, err := r.Query(membudget.With(ctx, memory))
 		if err == nil {
 			frame := apiwire.Frame{ID: string(at.Cursor()), Event: apiwire.EventAnswer, Data: apiwire.DataLine(reply)}
+			text := frame.Append(nil)
+			memory.Keep(cap(text))
 
-			return at, r.Yield([][]byte{frame.Append(nil)}, nil)
+			return at, r.Yield([][]byte{text}, nil)
 		}
+
+		memory.Release()
 
 		open := ctx.Err() == nil && (SameError(err, reported) || r.Yield(nil, err))
 

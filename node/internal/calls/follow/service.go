@@ -12,11 +12,13 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 )
 
 // Service runs the feeds of a node. A feed fetches the events of one [Topic] for all its local followers.
@@ -24,6 +26,7 @@ type Service struct {
 	Names   kind.Names
 	Router  *router.Router
 	Watches *watch.Service
+	Memory  *memlimit.Governor
 	Log     *slog.Logger
 
 	memberships     singleflight.Group
@@ -107,6 +110,10 @@ func ask[R, Q any](ctx context.Context, s *Service, call watch.Caller, t Topic, 
 
 	q.Addr, q.Callers = t.Addr, callers
 	q.ReadOnly, q.Body = true, handoff.Body{Name: message, Codec: handoff.CodecMsgpack, Bytes: body}
+
+	if message == answerMessage {
+		q.Memory = membudget.Of(ctx)
+	}
 
 	err = call(ctx, q)
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 
 // Limits of a window.
 const (
-	windowBytes = 1 << 20
-	windowAge   = 5 * time.Second
+	windowBytes        = 1 << 20
+	crowdedWindowBytes = 16 << 10 // on a node that is short of memory
+	windowAge          = 5 * time.Second
 )
 
 // A window buffers the latest items of a stream for this node's followers. It is empty until the first batch is
@@ -34,7 +35,7 @@ func (w *window) next() eventlog.Start { return eventlog.Start{After: w.end, End
 
 // add appends the next batch and drops old ones. After a [stream.Reset], event numbers may repeat, so add then
 // empties the window: read relies on ascending numbers.
-func (w *window) add(b Batch, now time.Time) {
+func (w *window) add(b Batch, now time.Time, maxBytes int) {
 	switch {
 	case len(b.Items) == 0:
 	case b.Items[0].Type == stream.Reset:
@@ -46,7 +47,7 @@ func (w *window) add(b Batch, now time.Time) {
 
 	w.end, w.started = b.end(), true
 
-	for len(w.batches) > 0 && (w.bytes > windowBytes || now.Sub(w.batches[0].added) > windowAge) {
+	for len(w.batches) > 0 && (w.bytes > maxBytes || now.Sub(w.batches[0].added) > windowAge) {
 		w.bytes -= w.batches[0].bytes
 		w.batches[0] = timedBatch{}
 		w.batches = w.batches[1:]

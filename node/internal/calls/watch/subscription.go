@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"iter"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,18 +13,22 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/core/crashlog"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
-	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/pending"
 	"github.com/segue-cluster/segue/node/internal/core/wake"
 )
 
 const (
-	minQueryInterval = 10 * time.Millisecond // minimum time between two queries
-	maxQueryInterval = 30 * time.Second      // a query is repeated after this time even without a notification
-	watchPoll        = time.Second           // polling interval if the owner does not support notifications
+	minQueryInterval = 10 * time.Millisecond  // minimum time between two queries
+	maxQueryInterval = 30 * time.Second       // a query is repeated after this time even without a notification
+	watchPoll        = time.Second            // polling interval if the owner does not support notifications
+	memoryPause      = 500 * time.Millisecond // delay after a query or a delivery for which there was no memory
+	maxMemoryJitter  = 4 * time.Second        // spreads the repetitions of refused queries
+
+	cachedCopies = 2 // an answer is cached as it arrived, and as JSON
 )
 
 // A Subscription repeats one query, and waits for a change of the process before each repetition. All local
@@ -63,6 +67,7 @@ type result struct {
 type reply struct {
 	body          handoff.Body
 	plain, quoted encoding
+	memory        *membudget.Shared // claimed while remote watchers are being sent the reply
 }
 
 type encoding struct {
@@ -126,50 +131,6 @@ func (l *subscriptions) leave(w *Subscription) {
 	w.users--
 	if w.users == 0 {
 		delete(l.of, w.topic())
-	}
-}
-
-// Results yields each new answer of a subscription, decoded by read.
-func Results[T any](ctx context.Context, w *Subscription, read func(*handoff.Body) (T, error)) iter.Seq2[T, error] {
-	return results(ctx, w, func(r *reply) (T, error) { return read(&r.body) })
-}
-
-// JSONResults is [Results] for remote watchers. They share one encoding of each answer, with or
-// without quoted integers, and must not change it.
-func JSONResults(ctx context.Context, w *Subscription, quoted bool, encode func(*handoff.Body) ([]byte, error)) iter.Seq2[[]byte, error] {
-	return results(ctx, w, func(r *reply) ([]byte, error) {
-		e := &r.plain
-		if quoted {
-			e = &r.quoted
-		}
-
-		e.once.Do(func() { e.text, e.err = encode(&r.body) })
-
-		return e.text, e.err
-	})
-}
-
-func results[T any](ctx context.Context, w *Subscription, read func(*reply) (T, error)) iter.Seq2[T, error] {
-	return func(yield func(T, error) bool) {
-		w := w.svc.subscriptions.join(w)
-		defer w.svc.subscriptions.leave(w)
-
-		var seen segue.Digest
-
-		for r := w.next(ctx, seen); r != nil; r = w.next(ctx, seen) {
-			var answer T
-
-			err := r.err
-			if err == nil {
-				answer, err = read(r.reply)
-			}
-
-			if !yield(answer, err) || errors.Is(err, lifecycle.ErrStopped) || errors.Is(err, router.ErrPoisonRequest) {
-				return
-			}
-
-			seen = r.digest
-		}
 	}
 }
 
@@ -275,7 +236,18 @@ func (w *Subscription) query(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, cancel)
 	defer stop()
 
-	return w.svc.Router.Call(limited, w.Request)
+	if err := w.svc.Router.Call(limited, w.Request); err != nil {
+		return err
+	}
+
+	growth := len(w.Request.Outcome.Reply.Body.Bytes) - len(w.last.Load().reply.body.Bytes)
+	if err := w.svc.Memory.AdmitCached(cachedCopies * growth); err != nil {
+		w.Request.Outcome = pending.Outcome{}
+
+		return fmt.Errorf("cache the answer of %s: %w", w.Request.Addr, err)
+	}
+
+	return nil
 }
 
 // publish gives the outcome of the request to all watchers.
@@ -284,7 +256,7 @@ func (w *Subscription) publish(number uint64, err error) {
 	r := &result{number, was.reply, err, answerDigest(latest, err), make(chan struct{}), was.other}
 
 	if r.digest != was.digest || latest.Body.Version != was.reply.body.Version {
-		r.reply = &reply{body: latest.Body}
+		r.reply = &reply{body: latest.Body, memory: w.svc.claimFor(&latest.Body)}
 	}
 
 	if r.digest != was.digest {
@@ -292,6 +264,7 @@ func (w *Subscription) publish(number uint64, err error) {
 		defer close(was.other)
 	}
 
+	w.Request.Outcome = pending.Outcome{} // it may be a second copy of an unchanged answer
 	w.last.Store(r)
 	close(was.next)
 }
@@ -311,6 +284,12 @@ func (w *Subscription) await(ctx context.Context) {
 	// Limit the rate of queries. A Reader fetches stream events, and is delayed only after a failure.
 	if !first && (w.reader == nil || !w.known) {
 		clock.Pause(ctx, minQueryInterval)
+	}
+
+	if w.reader == nil && errors.Is(w.last.Load().err, segue.ErrMemoryLimit) { // no change announces the end of a shortage
+		w.known = false
+
+		clock.Pause(ctx, memoryPause+rand.N(maxMemoryJitter))
 	}
 
 	if w.svc.Lifecycle.Driver() == nil {

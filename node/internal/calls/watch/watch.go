@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
@@ -21,6 +22,7 @@ type Config struct {
 	Lifecycle   *lifecycle.State
 	Peers       *peer.Client
 	Router      *router.Router
+	Memory      *memlimit.Governor
 	CallTimeout time.Duration
 }
 
