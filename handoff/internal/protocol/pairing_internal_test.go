@@ -183,3 +183,31 @@ func TestDeferredStandbyIsNotSealed(t *testing.T) {
 		}
 	}
 }
+
+// An heir takes long to decode a large state, so its first pairing may ask for the process meanwhile.
+func TestPairingWaitsForTheHeirsActivation(t *testing.T) {
+	p := matched(t)
+	p.request(1, 1)
+	p.ranAtSource(Ran{Exists: true, Record: encode([]byte{1}, 4)})
+	p.carry()
+
+	heir, next := p.target, view.Peer{Node: segue.NodeID{3}, Inc: 3}
+	v := view.View{Index: 6, Owner: pairTarget, Epoch: 6, LastSession: 5, AssignedMirror: next, Recovered: true}
+	p.atTarget(func(out *Effects) { heir.Applied(v, p.at, out) })
+	activation := p.take(&p.given, EffectActivate)
+
+	v.Index, v.LastSession = 7, 7
+	v.Session = view.Session{ID: 7, From: pairTarget, To: next, Pair: true}
+
+	if !heir.Move(v.Session) {
+		t.Fatal("Move = false")
+	}
+
+	p.atTarget(func(out *Effects) {
+		heir.Applied(v, p.at, out)
+		heir.Frame(&frame.Frame{Kind: frame.KindWelcome, Session: 7, Shard: 7, Index: 7}, p.at, out)
+		heir.Flip(donor, out)
+		heir.Activated(donor, activation.Turn, Activated{Exists: true}, p.at, out)
+	})
+	p.take(&p.given, EffectFreeze)
+}

@@ -217,7 +217,12 @@ func (r *Replica) Activated(
 		r.activated(p, out)
 	}
 
-	r.start(p, at, out)
+	if p.wantCutover { // this node has become the owner, and has begun a session of its own meanwhile
+		r.resume(p, at, out)
+	} else {
+		r.start(p, at, out)
+	}
+
 	r.claim(out)
 }
 
