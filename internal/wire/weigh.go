@@ -129,7 +129,7 @@ func (s *scales) list(p *plan, v reflect.Value) int {
 	least := s.left / 2 // reserve half the budget for the values after the list
 
 	for ; seen < v.Len() && s.left > least; seen++ {
-		n += s.value(p.elem, v.Index(seen))
+		n += s.value(p.elem, v.Index(scatter(seen, v.Len())))
 	}
 
 	return 1 + all(n, seen, v.Len())
@@ -212,6 +212,13 @@ func (s *scales) variant(p *plan, v reflect.Value) int {
 	}
 
 	return 1
+}
+
+// scatter permutes the indexes of a list, so that a sample is not limited to its oldest elements.
+func scatter(i, length int) int {
+	const prime = 2654435761
+
+	return int(uint64(i) * prime % uint64(length))
 }
 
 // all extrapolates from a sample of seen values with n bytes to the size of the whole collection.
