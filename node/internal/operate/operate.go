@@ -236,6 +236,7 @@ func newMonitor(cfg *Config, b Below, backups *backup.Service, rewriter *rewrite
 		health.ClockSkew(c.Time),
 		{Name: "disk", Stalled: b.Storage.Reserve.Warning},
 		{Name: "restore", Stalled: backups.Stalled},
+		{Name: "sizes", Stalled: b.Process.Limiter.Unwritable.Stalled},
 		{Name: "timers", Stalled: deferred.Stalled},
 		{Name: "turns", Stalled: b.Process.Stats.Stalled},
 		{Name: "versions", Stalled: rewriter.Stalled},

@@ -55,7 +55,7 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 			Fetch:  c.Peers.FetchInTurn,
 			Memory: c.Memory.Requests,
 		},
-		Limiter: repack.NewLimiter(c.Memory, c.Kinds.Kinds),
+		Limiter: repack.NewLimiter(c.Memory, c.Kinds.Kinds, h, c.Log),
 		Packer:  &repack.Packer{Host: h, Memory: c.Memory, Eager: cfg.PackIdle, Started: c.Lifecycle.Started},
 		Checker: &statescan.Checker{Host: h, Log: c.Log, Started: c.Lifecycle.Started},
 		Unpark: &unpark.Service{
@@ -70,6 +70,7 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 		},
 	}
 
+	s.Operator.AdmitCopy = s.Limiter.AdmitCopy
 	h.AdmitTurn = s.Limiter.AdmitTurn
 	h.Arrived = s.Limiter.Arrived
 	h.Created = s.Limiter.Created

@@ -67,6 +67,7 @@ type Governor struct {
 	level    atomic.Uint32 // of the latest reading
 	limit    atomic.Uint64 // of the latest reading
 	decoding atomic.Int64  // bytes reserved for the states that are being decoded
+	copying  atomic.Int64  // bytes reserved for the copies that writes to large states make
 	refusals atomic.Uint64
 	outboxes growth
 

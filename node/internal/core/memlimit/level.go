@@ -7,17 +7,18 @@ type Level uint32
 
 // The levels at which the node acts. Each includes the actions of those below.
 const (
-	Sparing    Level = 10 // arriving states stay packed, which no handler can notice
-	Reclaiming Level = 50 // idle states are packed, and the least recently used are passivated
-	Urgent     Level = 60 // states are packed after their turns, and all idle processes are passivated
-	Recovered  Level = 70 // a node that was Low stays so until it is below this
-	Low        Level = 75 // shards and mirrors are declined, and long outboxes push back
-	Crowded    Level = 80 // new watchers and followers are refused
-	Full       Level = 85 // new processes are refused, and all outboxes push back
-	Congested  Level = 90 // mailboxes shrink, and one state is decoded at a time
-	Strained   Level = 94 // states that would stay decoded are not decoded, so that the others can still be written
-	Exhausted  Level = 95 // calls that write or decode are refused; the remaining memory is a reserve
-	Critical   Level = 98 // messages that lengthen a long outbox are delayed
+	Sparing    Level = 10  // arriving states stay packed, which no handler can notice
+	Reclaiming Level = 50  // idle states are packed, and the least recently used are passivated
+	Urgent     Level = 60  // states are packed after their turns, and all idle processes are passivated
+	Recovered  Level = 70  // a node that was Low stays so until it is below this
+	Low        Level = 75  // shards and mirrors are declined, and long outboxes push back
+	Crowded    Level = 80  // new watchers and followers are refused
+	Full       Level = 85  // new processes are refused, and all outboxes push back
+	Congested  Level = 90  // mailboxes shrink, and one state is decoded at a time
+	Strained   Level = 94  // states that would stay decoded are not decoded, so that the others can still be written
+	Exhausted  Level = 95  // calls that write or decode are refused; the remaining memory is a reserve
+	Critical   Level = 98  // messages that lengthen a long outbox are delayed
+	Spent      Level = 100 // mirrors are given up at their next write
 )
 
 // Usage is a memory reading in bytes. A Limit of 0 means no limit.

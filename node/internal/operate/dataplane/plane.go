@@ -98,13 +98,17 @@ func (dp *Plane) Run(ctx context.Context) error {
 		Surrender: dp.Retainer.Surrender,
 		Blocked:   dp.Blocked,
 		Admit:     dp.Memory.AdmitState,
+
+		AdmitMirrored: func(string) error { return dp.Memory.AdmitMirrored() },
 		// The node's configuration keeps HandoffTimeout below the drain timeout, so that a stuck session ends
 		// before the drain gives up.
 		SessionTimeout: dp.HandoffTimeout, LatencyBudget: dp.LatencyBudget, Logger: dp.Log, Trace: dp.Trace(),
 	}
 	if dp.Writer != nil {
 		cfg.Storage, cfg.Journal = dp.Writer.Storage(), dp.Writer
-		cfg.AdmitMirrored = dp.Writer.Reserve.AdmitMirrored
+		cfg.AdmitMirrored = func(kindName string) error {
+			return cmp.Or(dp.Writer.Reserve.AdmitMirrored(kindName), dp.Memory.AdmitMirrored())
+		}
 		cfg.Admit = func(bytes uint64) error {
 			return cmp.Or(dp.Writer.Fault(), dp.Writer.Reserve.AdmitShard(), dp.Memory.AdmitState(bytes))
 		}

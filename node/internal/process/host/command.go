@@ -110,7 +110,7 @@ func (x Process) Replace(state any) {
 
 	p.mu.Lock()
 	x.h.forgetParked(p)
-	p.in = nil
+	p.in, p.Unweighed = nil, 0
 	p.Replace(state)
 	p.DeleteNote(riskyActivation)
 	p.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -39,11 +40,17 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 		}
 	}()
 
-	if err := h.admitTurn(p, b, e); err != nil {
+	done, err := h.admitTurn(p, b, e)
+	if err != nil {
 		told = true
 		h.endTurn(p, nil, e, new(skip(err)))
 
 		return
+	}
+
+	if done != nil {
+		done = sync.OnceFunc(done)
+		defer done() // in case the turn does not complete
 	}
 
 	stay = h.enter(p)
@@ -53,6 +60,11 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 	h.holdReply(p, b, e, &res)
 	h.rollBack(p, &was, e, to, &res)
 	u.finish(&res)
+	p.noteGrowth(e, &res)
+
+	if done != nil {
+		done()
+	}
 
 	if res.Refusal != "" && b == nil && !ran.called && e.Request.Want != WantNothing {
 		ran.unserved = e.Request.Body.Name

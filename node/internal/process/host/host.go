@@ -93,7 +93,8 @@ type Hooks struct {
 	AdmitWrite   func(kind string, timer bool) error // returns why no handler may write now; optional
 
 	// AdmitTurn returns why a turn must not run now, and may load the process; optional. A refused timer fires again.
-	AdmitTurn func(x Process, need Need) error
+	// Unless it is nil, done is called when the outcome of the turn is encoded.
+	AdmitTurn func(x Process, need Need) (done func(), err error)
 	// Arrived gets each process whose state was decoded to check it on arrival, and may pack it.
 	Arrived func(*image.Content)
 	// Created gets the state of a new process after its first handler; optional.

@@ -11,7 +11,8 @@ type Need uint8
 
 // The needs.
 const (
-	NeedHandler Need = iota // application code uses the state
+	NeedHandler Need = iota // a query or an activation hook uses the state
+	NeedWrite               // a handler may change the state
 	NeedBuiltin             // a built-in turn uses the state
 	NeedCheck               // the state must be readable, but may stay packed
 )
@@ -25,6 +26,8 @@ func (p *process) need(b *builtin, e *handoff.Effect) Need {
 	switch {
 	case b != nil && (b.name == OutboxMessage || p.onlyArrives(e)):
 		return NeedCheck
+	case b == nil && numbered(e):
+		return NeedWrite
 	case b == nil || b.name == arrivalTimer:
 		return NeedHandler
 	case (b.name == SentMessage || b.name == AttemptMessage) && p.in == nil && p.ready() && !p.HasContainers():
@@ -35,17 +38,27 @@ func (p *process) need(b *builtin, e *handoff.Effect) Need {
 }
 
 // admitTurn returns the error of [Hooks].AdmitTurn for a turn. It schedules a refused timer to fire again.
-func (h *Host) admitTurn(p *process, b *builtin, e *handoff.Effect) error {
+func (h *Host) admitTurn(p *process, b *builtin, e *handoff.Effect) (done func(), err error) {
 	if h.AdmitTurn == nil || p.kind == nil {
-		return nil
+		return done, nil
 	}
 
-	err := h.AdmitTurn(Process{Entry: (*Entry)(p), Effect: e, h: h}, p.need(b, e))
+	done, err = h.AdmitTurn(Process{Entry: (*Entry)(p), Effect: e, h: h}, p.need(b, e))
 	if err != nil && e.Request.Body.Name == "" {
 		h.schedule(p, nil, e.Timer, h.now()+int64(refusedTimerDelay))
 	}
 
-	return err
+	return done, err
+}
+
+// bulkyTurn is the size of a turn's message and records from which the state may have grown by much, in bytes.
+const bulkyTurn = 256 << 10
+
+// noteGrowth has the size of a state measured before its next write, if a turn has handled much data.
+func (p *process) noteGrowth(e *handoff.Effect, res *handoff.Ran) {
+	if len(e.Request.Body.Bytes)+len(res.Record.Bytes)+len(res.Stored.Bytes) > bulkyTurn && numbered(e) {
+		p.Unweighed = 0
+	}
 }
 
 // holdReply turns the outcome of a read into a refusal if there is no memory for its reply. The host's own turns are exempt,

@@ -34,6 +34,11 @@ type process struct {
 	fetched bool  // its record came from the store, where it was passive
 	adopted bool  // the running turn has replaced its content by that of a record
 	Checked uint8 // marks of background scans (statescan, repack), guarded by the lock of its shard; see [LastingBits]
+
+	// Package repack keeps these in the turns that write.
+	Weight    uint8 // the last measured size, as a share of the largest allowed
+	Unweighed uint8 // the writes that may run before the next measurement
+
 	shard   segue.ShardID
 	used    uint32       // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 	readers atomic.Int32 // running turns that only read
@@ -77,6 +82,8 @@ func (h *Host) loadArrived(p *process) string {
 
 // adopt gives a process the content and the timers of a record.
 func (h *Host) adopt(p *process, r *handoff.Record) {
+	p.Unweighed = 0
+
 	h.images.Open(&p.Content, r)
 	h.notifyOutbox(p)
 	h.setTimers(p, r.Timers)

@@ -91,6 +91,14 @@ func (o *Service) backUp(p host.Process, q *BackupQuery) (*BackupReply, error) {
 
 // save encodes a process as one self-contained record.
 func (o *Service) save(p host.Process) (BackupReply, error) {
+	if o.AdmitCopy != nil {
+		done, err := o.AdmitCopy(p)
+		if err != nil {
+			return BackupReply{}, err
+		}
+		defer done()
+	}
+
 	ids := o.Driver().RequestIDs(p.Shard(), p.Addr)
 
 	saved, err := p.Encode(image.Opaque(), image.Envelope{Ver: p.Effect.Ver, Table: ids, Trim: true})

@@ -18,6 +18,9 @@ type Service struct {
 	Images *image.Codec
 	Offers *bulk.Offers
 	Memory *membudget.Pool // may be nil
+
+	// AdmitCopy reserves the memory for encoding a process whole, until done is called. It may be nil.
+	AdmitCopy func(host.Process) (done func(), err error)
 	// Driver returns the host's handoff driver.
 	Driver func() *handoff.Driver
 	// Fetch downloads a large value that a node holds ready in its [bulk.Offers].

@@ -2,6 +2,7 @@ package repack
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
 
@@ -29,6 +30,9 @@ func footprint(state any) int { return wire.Footprint(state, footprintSamples) }
 type Limiter struct {
 	memory *memlimit.Governor
 	kinds  map[string]*limitedKind
+	log    *slog.Logger
+
+	Unwritable Unwritable
 }
 
 type limitedKind struct {
@@ -44,8 +48,8 @@ func (k *limitedKind) staysSmall() bool {
 }
 
 // NewLimiter returns a limiter for the kinds of a host.
-func NewLimiter(memory *memlimit.Governor, kinds map[string]*kind.Kind) *Limiter {
-	l := &Limiter{memory: memory, kinds: map[string]*limitedKind{}}
+func NewLimiter(memory *memlimit.Governor, kinds map[string]*kind.Kind, h Host, log *slog.Logger) *Limiter {
+	l := &Limiter{memory: memory, kinds: map[string]*limitedKind{}, log: log, Unwritable: Unwritable{host: h, memory: memory, log: log}}
 
 	for name, k := range kinds {
 		gated := &limitedKind{Kind: k, congested: k.Limits.WithDefaults()}
@@ -70,11 +74,24 @@ func (l *Limiter) Limits(usual func(string) *handoff.Limits) func(string) *hando
 }
 
 // AdmitTurn implements [host.Hooks].AdmitTurn.
-func (l *Limiter) AdmitTurn(x host.Process, need host.Need) error {
-	if !l.memory.Limited() {
-		return nil
+func (l *Limiter) AdmitTurn(x host.Process, need host.Need) (done func(), err error) {
+	if l.memory.Limited() {
+		err = l.admitByLevel(x, need)
+
+		switch {
+		case err != nil:
+		case l.dueForWeighing(x, need):
+			return l.admitBySize(x)
+		case need == host.NeedBuiltin && x.Effect.Request.Body.Name == host.CaptureMessage:
+			return l.AdmitCopy(x)
+		}
 	}
 
+	return nil, err
+}
+
+// admitByLevel judges a turn by the node's usage, and decodes its state.
+func (l *Limiter) admitByLevel(x host.Process, need host.Need) error {
 	if _, unopened := x.Unopened(); !unopened && x.State != nil && l.memory.Level() < memlimit.Recovered && rand.N(readingEvery) != 0 {
 		return nil
 	}

@@ -1,0 +1,153 @@
+package repack
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+)
+
+const (
+	sizeSamples      = 256     // values from which the size of a state is estimated
+	recursiveSamples = 1 << 14 // the most that are visited in a state that may have a cycle
+
+	// A process that is not growing is measured once in this many writes.
+	smallInterval = 128
+	largeInterval = 32
+
+	fullWeight  = 200 // the [host.Entry].Weight of the largest allowed process
+	warnWeight  = fullWeight / 2
+	heavyWeight = fullWeight / 16 // from here, each write is measured while the node is short of memory
+)
+
+// measure estimates the size of a state from the given number of values.
+func measure(x host.Process, samples int) memlimit.Size {
+	const negligible = 16 << 10
+
+	s := memlimit.Size{Heap: wire.Footprint(x.State, samples)}
+	if s.Heap < negligible {
+		return s
+	}
+
+	s.Root, _ = wire.Weigh(x.State, samples)
+	s.Encoded = s.Root
+
+	if x.HasContainers() {
+		s.Encoded = wire.WeighAll(x.State, samples)
+	}
+
+	return s
+}
+
+// measureAll is measure without sampling, which a single large value can mislead.
+func measureAll(x host.Process) memlimit.Size {
+	if wire.Recursive(reflect.TypeOf(x.State)) {
+		return measure(x, recursiveSamples)
+	}
+
+	return measure(x, math.MaxInt)
+}
+
+// dueForWeighing reports whether a turn is a write before which the state must be measured.
+func (l *Limiter) dueForWeighing(x host.Process, need host.Need) bool {
+	switch {
+	case x.State == nil || need != host.NeedWrite:
+		return false
+	case x.Unweighed == 0 || (x.Weight >= heavyWeight && l.memory.Level() >= memlimit.Full):
+		return true
+	}
+
+	x.Unweighed--
+
+	return false
+}
+
+// admitBySize judges a write by the size of its state.
+func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
+	e, k, limit := x.Effect, x.Kind(), l.memory.Limit()
+
+	size, exact := l.Unwritable.sizeOf(x)
+	if !exact {
+		size = measure(x, sizeSamples)
+	}
+
+	if size.Large(limit) && deletes(k, &e.Request.Body) {
+		return done, nil
+	}
+
+	w := memlimit.LargeWrite{Size: size, Copied: e.Seal || e.Store || k.Snapshot || k.Mirrors > 0}
+	delivery := l.causeOf(x, host.NeedWrite) == memlimit.Delivery
+	w.Drains = delivery && weightOf(w.Size, limit) <= max(x.Weight, heavyWeight)
+
+	if !exact && w.Large(limit) && w.Check(l.memory.Usage(), 0) != nil {
+		w.Size, exact = measureAll(x), true
+		w.Drains = delivery && weightOf(w.Size, limit) <= max(x.Weight, heavyWeight)
+	}
+
+	if w.Large(limit) {
+		done, err = l.memory.AdmitLarge(w)
+	}
+
+	if err == nil {
+		l.record(x, w, limit)
+
+		return done, nil
+	}
+
+	if exact {
+		l.Unwritable.add(x, w)
+	}
+
+	x.Unweighed = 0
+
+	return nil, fmt.Errorf("%s: %w", x.Addr, err)
+}
+
+func weightOf(s memlimit.Size, limit uint64) uint8 {
+	return uint8(min(s.Peak()*fullWeight/max(memlimit.MaxPeak(limit), 1), fullWeight))
+}
+
+// record notes the size of a state whose write was admitted, and decides when it is measured again.
+func (l *Limiter) record(x host.Process, w memlimit.LargeWrite, limit uint64) {
+	weight := weightOf(w.Size, limit)
+
+	switch {
+	case weight > x.Weight, w.Copied && memlimit.Size{Root: w.Root}.Large(limit): // it is growing, or each write needs a reservation
+		x.Unweighed = 0
+	case weight >= warnWeight:
+		x.Unweighed = largeInterval
+	default:
+		x.Unweighed = uint8(min(x.Effect.Ver, smallInterval)) // little is known of a young process
+	}
+
+	if weight >= warnWeight && x.Weight < warnWeight && w.Large(limit) {
+		l.log.Warn("process has half the size at which its writes are refused; trim or split its state, or raise the memory limit",
+			"process", x.Addr.String(), "bytes", w.Heap)
+	}
+
+	if weight > x.Weight || weight < x.Weight/2 { // a smaller decrease may be an error of sampling
+		x.Weight = weight
+	}
+}
+
+// AdmitCopy returns an error if there is no room to encode a process whole. Otherwise the caller calls done after the encoding.
+func (l *Limiter) AdmitCopy(x host.Process) (done func(), err error) {
+	limit, encoded := l.memory.Limit(), x.EncodedSize()
+	if limit > 0 && x.State != nil && measure(x, sizeSamples).Large(limit) {
+		encoded = measureAll(x).Encoded
+	}
+
+	if !(memlimit.Size{Encoded: encoded}).Large(limit) {
+		return func() {}, nil
+	}
+
+	done, err = l.memory.AdmitCopy(encoded)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", x.Addr, err)
+	}
+
+	return done, nil
+}

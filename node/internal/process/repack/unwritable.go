@@ -1,0 +1,98 @@
+package repack
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+)
+
+// Unwritable tracks the processes whose writes are refused for their size.
+type Unwritable struct {
+	host   Host
+	memory *memlimit.Governor
+	log    *slog.Logger
+
+	all sync.Map // segue.Address -> *refusedWrite
+}
+
+// A refusedWrite is the first refusal at one version of a process.
+type refusedWrite struct {
+	memlimit.LargeWrite
+
+	shard   segue.ShardID
+	version uint64
+	at      time.Time
+	logged  bool // used only by [Unwritable.Stalled]
+}
+
+// sizeOf returns the size of a process, if it is unchanged since a refusal.
+func (u *Unwritable) sizeOf(x host.Process) (memlimit.Size, bool) {
+	value, _ := u.all.Load(x.Addr)
+	if w, ok := value.(*refusedWrite); ok && w.version == x.Effect.Ver {
+		return w.Size, true
+	}
+
+	return memlimit.Size{}, false
+}
+
+func (u *Unwritable) add(x host.Process, w memlimit.LargeWrite) {
+	if _, known := u.sizeOf(x); !known {
+		u.all.Store(x.Addr, &refusedWrite{LargeWrite: w, shard: x.Shard(), version: x.Effect.Ver, at: time.Now()})
+	}
+}
+
+// Stalled names the largest process that is oversized, or has had no room for the given time, or returns "". It logs each such
+// process once, and forgets the others, so one goroutine must call it every few seconds.
+func (u *Unwritable) Stalled(ctx context.Context, least time.Duration) (text string) {
+	count, largest := 0, 0
+
+	for key, value := range u.all.Range {
+		addr, w, usage := key.(segue.Address), value.(*refusedWrite), u.memory.Usage()
+
+		err := w.Check(usage, 0)
+		if err == nil || !u.unchanged(addr, w) {
+			u.all.CompareAndDelete(key, value)
+
+			continue
+		}
+
+		if !w.Oversized(usage.Limit) && time.Since(w.at) < least {
+			continue
+		}
+
+		if !w.logged {
+			u.log.ErrorContext(ctx, "process is too large; refusing its writes", "process", addr.String(), "err", err)
+		}
+
+		w.logged = true
+		count++
+
+		if w.Heap > largest {
+			largest, text = w.Heap, fmt.Sprintf("%s: %v", addr, err)
+		}
+	}
+
+	if count == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf("writes to %s are refused: %s", phrase.Plural(count, "large process", "large processes"), text)
+}
+
+// unchanged reports whether a process still runs here, in the version that was refused.
+func (u *Unwritable) unchanged(addr segue.Address, w *refusedWrite) (same bool) {
+	u.host.Driver().InspectAt(w.shard, addr, func(r *handoff.Replica) {
+		version, _ := r.Version(addr)
+		same = r.Runs(addr) && version == w.version
+	})
+
+	return same
+}

@@ -1,0 +1,161 @@
+package node_test
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+type (
+	scroll struct{ Lines []string }
+	// An inscription adds lines, or sends that request to another scroll.
+	inscription struct {
+		Lines, Bytes, ReplyBytes int
+		To                       string
+	}
+	recital    struct{ Bytes int }
+	recitation struct {
+		Lines int
+		Text  string
+	}
+)
+
+func scrollConfig(options ...node.KindOption) node.Config {
+	return node.Config{Shards: 1, Kinds: []node.Kind{node.NewKind(schema.MustDefine[scroll]("scroll", 1), append(options,
+		node.On("inscribe", func(t *node.Turn, s *scroll, m inscription) (recitation, error) {
+			if m.To != "" {
+				return recitation{}, t.Send(m.To, inscription{Lines: m.Lines, Bytes: m.Bytes})
+			}
+
+			for range m.Lines {
+				s.Lines = append(s.Lines, strings.Repeat("x", m.Bytes))
+			}
+
+			return recitation{len(s.Lines), strings.Repeat("x", m.ReplyBytes)}, nil
+		}),
+		node.Query("recite", func(_ *node.Turn, s *scroll, m recital) (recitation, error) {
+			return recitation{len(s.Lines), strings.Repeat("x", m.Bytes)}, nil
+		}))...)}}
+}
+
+func (c *nodes) inscribe(n *testcluster.Node, key string, m inscription) {
+	c.tb.Helper()
+
+	if _, err := node.Call[recitation](c.ctx, n.Node, "scroll/"+key, m); err != nil {
+		c.tb.Fatal(err)
+	}
+}
+
+func (c *nodes) linesOf(n *testcluster.Node, key string) int {
+	c.tb.Helper()
+
+	r, err := node.Call[recitation](c.ctx, n.Node, "scroll/"+key, recital{})
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+
+	return r.Lines
+}
+
+func TestOversizedProcessWaitsForAHigherLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var raised atomic.Uint64
+
+		cfg := scrollConfig()
+		cfg.Memory = func() (used, limit uint64) { return 0, 20<<20 + raised.Load() }
+		c := newNodes(t, cfg)
+		n := c.Node(0)
+
+		for range 10 {
+			c.inscribe(n, "sender", inscription{Lines: 1, Bytes: 512 << 10, To: "scroll/long"})
+		}
+
+		c.awaitHealth(admin.Degraded, "scroll/long: its state of 2 MiB", "raise the memory limit")
+
+		_, err := node.Call[recitation](c.ctx, n.Node, "scroll/long", inscription{Lines: 1})
+		fails(t, err, segue.ErrMemoryLimit, "scroll/long", "too large")
+
+		if got := c.linesOf(n, "long"); got != 4 {
+			t.Errorf("the scroll has %d lines, want 4", got)
+		}
+
+		raised.Store(100 << 20)
+		c.Await("the messages are delivered", func() bool { return c.linesOf(n, "long") == 10 })
+		c.awaitHealth(admin.Healthy)
+	})
+}
+
+func TestOneLargeValueDoesNotMakeAProcessOversized(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := scrollConfig()
+		limitedTo100MiB(&cfg)
+		c := newNodes(t, cfg)
+
+		for _, m := range []inscription{{Lines: 1, Bytes: 1 << 20}, {Lines: 10_000}, {}, {}} {
+			c.inscribe(c.Node(0), "a", m)
+		}
+	})
+}
+
+func TestLargeProcessNeedsRoomForItsCopies(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := scrollConfig(node.Snapshots())
+		mib := limitedTo100MiB(&cfg)
+		c := newNodes(t, cfg)
+		n := c.Node(0)
+
+		c.inscribe(n, "a", inscription{Lines: 6, Bytes: 1 << 20})
+		c.inscribe(n, "a", inscription{})
+		mib.Store(84)
+
+		_, err := node.Call[recitation](c.ctx, n.Node, "scroll/a", inscription{Lines: 1})
+		fails(t, err, segue.ErrMemoryLimit, "scroll/a", "no room to write")
+		c.awaitHealth(admin.Degraded, "scroll/a", "no room to write")
+
+		c.inscribe(n, "sender", inscription{Lines: 1, To: "scroll/a"})
+		c.Await("a backlog is worked off", func() bool { return c.linesOf(n, "a") == 7 })
+
+		if _, err := n.Admin().Capture(c.ctx, segue.Address{Kind: "scroll", Key: "a"}); !errors.Is(err, segue.ErrMemoryLimit) {
+			t.Errorf("capture = %v, want %v", err, segue.ErrMemoryLimit)
+		}
+
+		time.AfterFunc(time.Second, func() { mib.Store(50) })
+
+		if _, err := n.Admin().Backup(c.ctx, io.Discard, nil); err != nil || mib.Load() != 50 {
+			t.Errorf("backup = %v at %d MiB, want it to wait for room", err, mib.Load())
+		}
+
+		c.inscribe(n, "a", inscription{})
+	})
+}
+
+func TestMirrorAtItsLimitIsGivenUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		mirror := scrollConfig(node.Mirrors(1))
+		mib := limitedTo100MiB(&mirror)
+		c := newNodes(t, scrollConfig(node.Mirrors(1)), mirror)
+
+		c.inscribe(c.Node(0), "a", inscription{Lines: 1})
+		c.awaitOwner(0, "it has a mirror", func(o admin.Owner) bool { return o.Mirror != "" })
+		mib.Store(100)
+		c.Advance(time.Second)
+		c.inscribe(c.Node(0), "a", inscription{Lines: 1})
+		c.awaitOwner(0, "it has no mirror", func(o admin.Owner) bool { return o.Mirror == "" })
+		mib.Store(0)
+		c.awaitOwner(0, "it has a mirror again", func(o admin.Owner) bool { return o.Mirror != "" })
+	})
+}
