@@ -97,6 +97,7 @@ func serve() error {
 			node.Query("count", func(_ *node.Turn, o *order, _ struct{}) (count, error) { return count{o.Writes}, nil })),
 		node.NewKind(schema.MustDefine[printer]("printer", 1), node.On("print", printNotice), node.On("work", work),
 			node.Query("count", func(_ *node.Turn, p *printer, _ struct{}) (count, error) { return count{p.Printed}, nil })),
+		journalKind(mirrors),
 	}})
 
 	return nil

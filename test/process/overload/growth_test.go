@@ -1,0 +1,121 @@
+//go:build e2e && linux
+
+package overload_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+)
+
+var firstJournal = segue.Address{Kind: "journal", Key: "0"}
+
+// extendJournal adds to a journal once, and returns its number of entries.
+func (w *world) extendJournal(i int, m extension) (entries int) {
+	id := rand.Text()
+
+	w.retry(func() (err error) {
+		entries, err = post(w, "journal", i, "extend", id, m)
+
+		return err
+	})
+
+	return entries
+}
+
+func (w *world) journalEntries(i int) (entries int) {
+	w.retry(func() (err error) {
+		entries, err = post(w, "journal", i, "count", "", struct{}{})
+
+		return err
+	})
+
+	return entries
+}
+
+// growUntilRefused lets a timer extend the first journal until the status names it, and returns its number of entries.
+func (w *world) growUntilRefused(indexed bool) int {
+	w.extendJournal(0, extension{Entries: 2 << 10, Indexed: indexed, Repeat: true})
+
+	fleettest.Eventually(w.t, "the status names the journal", func() error {
+		s, err := w.nodes[0].Admin.Status(w.t.Context())
+		if err == nil && !strings.Contains(fmt.Sprint(s.Reasons), "journal/0: its state of") {
+			err = fmt.Errorf("its reasons are %q", s.Reasons)
+		}
+
+		return err
+	})
+
+	return w.journalEntries(0)
+}
+
+func (w *world) awaitJournalMirror() (place admin.Place) {
+	fleettest.Eventually(w.t, "the journal has a mirror", func() (err error) {
+		place, err = w.nodes[0].Admin.Place(w.t.Context(), firstJournal)
+		if err == nil && place.Mirror == "" {
+			err = fmt.Errorf("its place is %+v", place)
+		}
+
+		return err
+	})
+
+	return place
+}
+
+func TestOversizedProcessIsInheritedMovedAndRepaired(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(t, 3)
+	entries := w.growUntilRefused(*seed%2 == 0)
+	place := w.awaitJournalMirror()
+	owner := slices.IndexFunc(w.nodes, func(n *fleet.Node) bool { return strings.HasSuffix(place.Owner.Owner, n.Addrs.Gossip) })
+	w.nodes[owner].Kill()
+	w.nodes = slices.Delete(w.nodes, owner, owner+1)
+	w.journalEntries(0)
+	w.awaitJournalMirror()
+	w.deploy(2)
+
+	if got := w.journalEntries(0); got != entries {
+		t.Errorf("the journal has %d entries, want %d", got, entries)
+	}
+
+	_, err := w.nodes[0].Admin.PutProcess(t.Context(), admin.PutRequest{Process: "journal/0", State: []byte("{}"), Force: true})
+	fleettest.Must(t, err)
+	w.extendJournal(0, extension{})
+}
+
+func TestOversizedProcessIsSavedAndDeleted(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(t, 1)
+	entries := w.growUntilRefused(*seed%2 != 0)
+	n := w.nodes[0]
+
+	_, err := n.Admin.Backup(t.Context(), io.Discard, nil)
+	fleettest.Must(t, err)
+	w.stop(n)
+	w.start(n, firstRelease)
+	w.awaitReady()
+
+	if got := w.journalEntries(0); got != entries {
+		t.Errorf("the journal has %d entries, want %d", got, entries)
+	}
+
+	_, err = n.Admin.GetProcess(t.Context(), firstJournal)
+	fleettest.Must(t, err)
+
+	_, err = n.Admin.DeleteProcesses(t.Context(), admin.DeleteRequest{Process: "journal/0"})
+	fleettest.Must(t, err)
+
+	if got := w.extendJournal(0, extension{Entries: 1}); got != 1 {
+		t.Errorf("the new journal has %d entries, want 1", got)
+	}
+}
