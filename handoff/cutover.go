@@ -115,9 +115,9 @@ func (x *session) cutOverSome() (rest time.Duration) {
 		if packed, packs := x.packSome(now); packs {
 			n = packed
 		} else if n > 0 {
-			x.d.with(x.queue.shard, func(r *Replica, _ Moment, out *Effects) {
+			x.d.with(x.queue.shard, func(r *Replica, at Moment, out *Effects) {
 				for _, addr := range x.queue.remaining[:n] {
-					r.Flip(addr, out)
+					protocol.FlipAt(r, addr, at, out)
 				}
 			})
 		}

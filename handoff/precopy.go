@@ -192,6 +192,6 @@ func (x *session) copySome() {
 	x.mu.Unlock()
 
 	for _, c := range next {
-		x.d.at(c.shard, c.addr, func(r *Replica, _ Moment, out *Effects) { r.Flip(c.addr, out) })
+		x.d.at(c.shard, c.addr, func(r *Replica, at Moment, out *Effects) { protocol.FlipAt(r, c.addr, at, out) })
 	}
 }

@@ -189,7 +189,7 @@ func (r *Replica) forwardQueued(p *process, out *Effects) {
 	p.queue = nil
 
 	for _, c := range waiting {
-		if c.timer == "" { // drop due timers: they moved with the process, and fire on the target
+		if len(c.waiters) > 0 { // drop due timers and a pending activation: the target runs its own
 			r.forward(p, c, out)
 		}
 	}

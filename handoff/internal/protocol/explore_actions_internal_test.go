@@ -35,6 +35,7 @@ func (w *world) actions() []action {
 		if !w.dead[x] {
 			w.clientActions(x, add)
 			w.hostActions(x, add)
+			w.yieldActions(x, add)
 			w.chunkActions(x, add)
 			w.blockActions(x, add)
 			w.networkActions(x, add)

@@ -52,7 +52,7 @@ func (w *world) encode(b []byte, name [2]int) []byte {
 	}
 
 	e.flags(w.gone, w.undone, w.fixed, w.compared)
-	e.num(int(w.duty), w.faults, w.panics, w.suspended, len(w.tables)-lo)
+	e.num(int(w.duty), w.faults, w.panics, w.yields, w.suspended, len(w.tables)-lo)
 
 	for _, t := range w.tables[lo:] {
 		e.table(t)
@@ -62,6 +62,7 @@ func (w *world) encode(b []byte, name [2]int) []byte {
 		e.flags(w.dead[x], w.cut[x], w.expired[x])
 		if !w.dead[x] {
 			e.num(w.at[x] - lo)
+			e.num(w.yielded[x][:]...)
 		}
 
 		for _, r := range w.replicas(x) {
@@ -320,7 +321,7 @@ func (e *encoder) sealed(s record.Sealed) {
 
 func (e *encoder) call(x int, c *call) {
 	e.req(&c.req)
-	e.num(len(c.waiters), len(c.timer))
+	e.num(len(c.waiters), len(c.timer), int(c.yield))
 
 	for _, a := range c.waiters {
 		e.num(int(a.session))

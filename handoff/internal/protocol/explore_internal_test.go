@@ -93,3 +93,10 @@ func TestExploreComparisons(t *testing.T) {
 		})
 	}
 }
+
+// A turn that the host hands back runs once, on whichever node has its process later. TestExploreMedium adds faults.
+func TestExploreYields(t *testing.T) {
+	for _, p := range yieldPlans([2]int{1, 0}, 0) {
+		t.Run(p.name, func(t *testing.T) { exploreFully(t, &p) })
+	}
+}

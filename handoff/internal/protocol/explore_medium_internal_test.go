@@ -47,6 +47,12 @@ func TestExploreMedium(t *testing.T) {
 		}
 	}
 
+	for _, p := range yieldPlans([2]int{1, 0}, 1) {
+		if p.storage == ownership.StorageNone && p.blocks == 0 && !p.large {
+			plans = append(plans, p)
+		}
+	}
+
 	for _, p := range plans {
 		t.Run(p.name, func(t *testing.T) { exploreFully(t, &p) })
 	}

@@ -38,6 +38,7 @@ type plan struct {
 	faults    int
 	kinds     string   // which faults: A B crash, a b cut, l link, o operator, n nack, e encode, s slow mirror, w rewind
 	panics    int      // of handlers, beside the faults
+	yields    int      // turns that the host hands back
 	hangs     bool     // a handler may hang instead
 	sessions  int      // forward sessions, one after the other
 	off       rule     // rules of the replica turned off
@@ -103,6 +104,8 @@ type world struct {
 	compared           bool               // the periodic comparison has begun
 	faults             int
 	panics             int
+	yields             int
+	yielded            [2][maxProcesses]int           // by node: the calls of Proceed that its host owes
 	suspended          int                            // how often a node was
 	closed             [maxSessions]ownership.Outcome // by session id - 1
 	violation          string

@@ -113,6 +113,7 @@ type call struct {
 	number  uint64          // at the source: the number under which the request was forwarded
 	standby segue.SessionID // the unlogged pairing for which its turn also makes a record
 	whole   bool            // its turn encodes the whole state for the store
+	yield   yield
 
 	// token is the turn's fencing token if that may differ from the current one: a later owner ran the turn, or
 	// its reply is held.
@@ -196,6 +197,7 @@ func (c *call) size() int { return len(c.req.Body.Bytes) }
 // next dequeues a request. An emptied queue reuses the slot in the entry.
 func (p *process) next() *call {
 	c := p.queue[0]
+	c.yield = notYielded
 	p.queue[0] = nil
 
 	p.queue = p.queue[1:]

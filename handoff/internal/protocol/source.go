@@ -336,6 +336,7 @@ func (r *Replica) forward(p *process, c *call, out *Effects) {
 
 	r.calls++
 	c.number = r.calls
+	c.yield = notYielded // the call may return to the queue after [Proceed]
 	p.sent = append(p.sent, c)
 	r.forwarded += c.size()
 	r.send(frame.Frame{Kind: frame.KindForward, Process: p.addr, Call: c.number, Request: c.req}, out)

@@ -24,7 +24,7 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 	}
 
 	for skipped := 0; p.turn == 0 && len(p.queue) > 0; {
-		if !r.mayStart(p, at) || r.refusesWrite(p, p.queue[0], at) || r.postpone(p, out) {
+		if !r.mayStart(p, at) || p.awaitsProcessor(at.Now) || r.refusesWrite(p, p.queue[0], at) || r.postpone(p, out) {
 			return
 		}
 
@@ -235,9 +235,7 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 	if p.wantCutover && p.turn == 0 {
 		p.wantCutover = false
 
-		// Refuse expired requests now. A forwarded request carries only its original timeout, so the target would
-		// run them.
-		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) })
+		p.refuseLate(at, out)
 		r.freeze(p, out)
 	}
 
@@ -391,7 +389,7 @@ func (c *call) refuseIfLate(at Moment, out *Effects) bool {
 		return true
 	}
 
-	late := c.expires != 0 && at.Now > c.expires
+	late := c.late(at.Now)
 	if late {
 		c.refuse(segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", c.addr), out)
 	}

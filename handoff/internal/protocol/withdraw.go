@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
@@ -69,4 +71,22 @@ func (p *process) preferNewest(skipped int, at Moment) {
 	c := p.queue[newest]
 	copy(p.queue[1:], p.queue[:newest])
 	p.queue[0] = c
+}
+
+// late reports whether the deadline of a request has passed. A forwarded request is never late.
+func (c *call) late(now int64) bool { return c.expires != 0 && now > c.expires }
+
+// refuseLate refuses the queued requests that have no caller any more. It precedes a cutover: a forwarded request
+// carries only its original timeout, so the target would run them.
+func (p *process) refuseLate(at Moment, out *Effects) {
+	p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) })
+}
+
+// FlipAt is [Replica.Flip] for a process whose requests may have expired while they waited for a processor.
+func FlipAt(r *Replica, addr segue.Address, at Moment, out *Effects) {
+	if p := r.procs[addr]; p != nil && p.turn == 0 {
+		p.refuseLate(at, out)
+	}
+
+	r.Flip(addr, out)
 }
