@@ -1,0 +1,185 @@
+package throttle
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+)
+
+// newestPerSkip is how many of the newest waiters are served after the oldest ones had expired. In order of arrival
+// alone, an overloaded handler would serve only callers that are about to leave.
+const newestPerSkip = 8
+
+// A Waiter is offered a slot. It returns false if it no longer needs one; otherwise [Slots.Leave] must follow.
+type Waiter func() bool
+
+// Slots is a semaphore whose limit can change. It is safe for concurrent use.
+type Slots struct {
+	free   atomic.Int64 // the limit, less the holders and the waiters
+	queued func()
+	closed chan struct{}
+
+	mu      sync.Mutex // guards the fields below
+	limit   int
+	waiting []Waiter
+	served  uint64 // waiters that were offered a slot
+	newest  int    // how many waiters are still to be taken from the back
+}
+
+// A Use is a reading of [Slots].
+type Use struct {
+	Limit, Held, Waiting int
+	Served               uint64 // waiters that were offered a slot so far
+}
+
+// NewSlots returns a semaphore that calls queued whenever its queue ceases to be empty. That function must not block.
+func NewSlots(limit int, queued func()) *Slots {
+	s := &Slots{queued: queued, closed: make(chan struct{})}
+	s.SetLimit(limit)
+
+	return s
+}
+
+// TryEnter takes a slot if one is free and has no waiter.
+func (s *Slots) TryEnter() bool {
+	for {
+		free := s.free.Load()
+		if free <= 0 {
+			return false
+		}
+
+		if s.free.CompareAndSwap(free, free-1) {
+			return true
+		}
+	}
+}
+
+// Enter calls w when a slot is free: at once, or from a later call of another method.
+func (s *Slots) Enter(w Waiter) {
+	s.mu.Lock()
+	s.waiting = append(s.waiting, w)
+	s.free.Add(-1)
+	first := len(s.waiting) == 1
+	s.mu.Unlock()
+
+	if first {
+		s.queued()
+	}
+
+	s.serve()
+}
+
+// Leave frees a slot.
+func (s *Slots) Leave() {
+	if s.free.Add(1) <= 0 {
+		s.serve()
+	}
+}
+
+// Do runs work in a slot. It runs work without one if s is nil or closed, or once cancel is closed.
+func (s *Slots) Do(cancel <-chan struct{}, work func()) {
+	if s != nil && (s.TryEnter() || s.await(cancel)) {
+		defer s.Leave()
+	}
+
+	work()
+}
+
+// await blocks until the caller has a slot, and reports false if it gave up.
+func (s *Slots) await(cancel <-chan struct{}) bool {
+	var decided atomic.Bool
+
+	offered := make(chan struct{})
+
+	s.Enter(func() bool {
+		defer close(offered)
+
+		return !decided.Swap(true)
+	})
+
+	select {
+	case <-offered:
+	case <-s.closed:
+	case <-cancel:
+	}
+
+	return decided.Swap(true)
+}
+
+// SetLimit changes the limit. Holders keep their slots.
+func (s *Slots) SetLimit(limit int) {
+	s.mu.Lock()
+	s.free.Add(int64(limit - s.limit))
+	s.limit = limit
+	s.mu.Unlock()
+
+	s.serve()
+}
+
+// Close drops the waiters, ends the waits of [Slots.Do] and lifts the limit. It may be called once.
+func (s *Slots) Close() {
+	s.mu.Lock()
+	s.free.Add(int64(len(s.waiting)))
+	s.waiting = nil
+	s.mu.Unlock()
+
+	s.SetLimit(math.MaxInt32)
+	close(s.closed)
+}
+
+// Use takes a reading.
+func (s *Slots) Use() Use {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return Use{Limit: s.limit, Held: s.held(), Waiting: len(s.waiting), Served: s.served}
+}
+
+func (s *Slots) held() int { return s.limit - int(s.free.Load()) - len(s.waiting) }
+
+// serve offers the free slots to waiters.
+func (s *Slots) serve() {
+	skipped := 0
+
+	for w := s.next(); w != nil; w = s.next() {
+		if !w() {
+			s.free.Add(1)
+
+			skipped++
+		}
+	}
+
+	if skipped > 1 {
+		s.mu.Lock()
+		s.newest = min(newestPerSkip, len(s.waiting))
+		s.mu.Unlock()
+	}
+}
+
+// next makes a waiter a holder, or returns nil.
+func (s *Slots) next() (w Waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	last := len(s.waiting) - 1
+	if last < 0 || s.held() >= s.limit {
+		return nil
+	}
+
+	s.served++
+
+	switch {
+	case last == 0:
+		w = s.waiting[0]
+		s.waiting, s.newest = nil, 0
+	case s.newest > 0:
+		w, s.waiting[last] = s.waiting[last], nil
+		s.waiting = s.waiting[:last]
+		s.newest--
+	default:
+		w, s.waiting[0] = s.waiting[0], nil
+		s.waiting = s.waiting[1:]
+	}
+
+	return w
+}
