@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
+	"github.com/segue-cluster/segue/internal/base/runqueue"
 	"github.com/segue-cluster/segue/internal/file/checkpoint"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/node/internal/calls"
@@ -89,11 +90,14 @@ func (n *Node) coreConfig() (*core.Config, error) {
 		return nil, err
 	}
 
+	governor := newGovernor(&n.cfg)
+	governor.Processors = memlimit.NewProcessors(runQueueOf(&n.cfg))
+
 	return &core.Config{
 		Name:           n.name,
 		Kinds:          kind.NewSet(definitions(n.cfg.Kinds)),
 		Registry:       registry,
-		Memory:         newGovernor(&n.cfg),
+		Memory:         governor,
 		Time:           clustertime.New(n.cfg.WallClock, n.cfg.Clock),
 		Clock:          n.cfg.Clock,
 		Log:            n.log,
@@ -114,6 +118,19 @@ func newGovernor(cfg *Config) *memlimit.Governor {
 	}
 
 	return memlimit.NewGovernor(memlimit.NewProgram())
+}
+
+// runQueueOf returns the source of a node's readings of the scheduler. A node on a simulated network has none,
+// unless that network provides them.
+func runQueueOf(cfg *Config) func() runqueue.Reading {
+	switch network := cfg.Network.(type) {
+	case nil:
+		return new(runqueue.Meter).Read
+	case runqueue.Simulated:
+		return network.RunQueue()
+	}
+
+	return nil
 }
 
 // drivesRollouts reports whether a node starts the rollout of its release.

@@ -171,7 +171,7 @@ type Config struct {
 	NotifySocket string
 
 	// Network opens all sockets. Tests set it and Clock to run in-memory clusters under
-	// testing/synctest. Default: the operating system's network.
+	// testing/synctest. Such a node does not delay turns for lack of CPU. Default: the operating system's network.
 	Network gossip.Network
 	// Clock is the time source of leases and timers, in nanoseconds. It must be monotonic and
 	// advance while the machine is suspended. Default: the operating system's boot clock.

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+
+	"github.com/segue-cluster/segue/internal/base/runqueue"
 )
 
 // firstEphemeral is the lowest port that is assigned automatically.
@@ -15,6 +17,9 @@ const firstEphemeral = 32768
 // A Host is one machine of a [Network]. It takes the place of the operating
 // system's sockets in the code under test.
 type Host struct {
+	// RunQueue simulates the scheduler for the nodes that start on this host afterwards. It is optional.
+	RunQueue func() runqueue.Reading
+
 	net  *Network
 	addr netip.Addr
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/segue-cluster/segue/internal/base/runqueue"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
@@ -66,6 +67,9 @@ type link struct {
 	host *memnet.Host
 	down atomic.Bool
 }
+
+// RunQueue implements [runqueue.Simulated].
+func (l *link) RunQueue() func() runqueue.Reading { return l.host.RunQueue }
 
 // Listen opens a stream listener.
 func (l *link) Listen(addr string) (net.Listener, error) {

@@ -10,7 +10,6 @@ import (
 	"net/http"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/internal/text/input"
 	"github.com/segue-cluster/segue/node"
@@ -46,7 +45,7 @@ type NodeOptions struct {
 
 // WithLocks is a value for Config.Network that lets a simulated node prove the death of its machine's earlier runs.
 type WithLocks struct {
-	gossip.Network // set by [StartNode]
+	*link // set by [StartNode]
 	*memnet.Locks
 }
 
@@ -58,7 +57,7 @@ func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, erro
 		n.link = &link{host: o.Host}
 
 		if machine, ok := cfg.Network.(WithLocks); ok {
-			cfg.Network = WithLocks{Network: n.link, Locks: machine.Locks}
+			cfg.Network = WithLocks{link: n.link, Locks: machine.Locks}
 		} else {
 			cfg.Network = n.link
 		}

@@ -121,6 +121,7 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 
 	s.AddTask("cluster", cl.Run)
 	s.AddPassiveLoop(func(ctx context.Context) { s.Memory.Run(ctx, s.Log) })
+	s.AddPassiveLoop(s.Memory.Processors.Run)
 	s.AddLoop(s.Catalogs.Run)
 
 	if s.Kinds.WantsMirrors() {

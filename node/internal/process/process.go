@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/core/metrics"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -116,6 +117,7 @@ func newHost(cfg Config, c *core.Subsystem) *host.Host {
 		return c.Lifecycle.Driver() != nil && c.Catalogs.Everywhere(peer.MessageName(kindName, message))
 	}
 
+	limitConcurrency(&h.Hooks, c.Memory.Processors, c.Kinds.Funcs)
 	countFailures(&h.Hooks, c.Metrics)
 
 	if c.RehearsalOnly { // the processes must stay as they were restored from the backup
@@ -126,6 +128,20 @@ func newHost(cfg Config, c *core.Subsystem) *host.Host {
 	}
 
 	return h
+}
+
+// limitConcurrency gives each function of the service its slots.
+func limitConcurrency(hooks *host.Hooks, p *memlimit.Processors, functions int) {
+	if p == nil {
+		return
+	}
+
+	hooks.Deactivations = p.Slots(memlimit.Awaited) // a call or a move may wait for such a hook
+	hooks.Concurrency = make([]host.Concurrency, functions)
+
+	for i := range hooks.Concurrency {
+		hooks.Concurrency[i] = host.Concurrency{Awaited: p.Slots(memlimit.Awaited), Background: p.Slots(memlimit.Background)}
+	}
 }
 
 // countFailures sets the hooks that count failed timers, sent messages and activations.

@@ -62,6 +62,8 @@ type Governor struct {
 	Requests *membudget.Pool
 	// LastResort reports whether a moving shard or a missing mirror has no other node to go to. It is optional, and set before use.
 	LastResort func() bool
+	// Processors admits work to the CPUs. It is optional, and set before use.
+	Processors *Processors
 
 	meter    Meter
 	level    atomic.Uint32 // of the latest reading

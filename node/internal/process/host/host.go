@@ -92,6 +92,10 @@ type Hooks struct {
 	Admit        func(kind string) error             // returns why no process may be created now; optional
 	AdmitWrite   func(kind string, timer bool) error // returns why no handler may write now; optional
 
+	// Concurrency is indexed by [kind.FuncID], and Deactivations limits those hooks. Both are optional.
+	Concurrency   []Concurrency
+	Deactivations *throttle.Slots
+
 	// AdmitTurn returns why a turn must not run now, and may load the process; optional. A refused timer fires again.
 	// Unless it is nil, done is called when the outcome of the turn is encoded.
 	AdmitTurn func(x Process, need Need) (done func(), err error)
@@ -184,8 +188,9 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 		h.pending.Complete(e, v, h.Token)
 	case handoff.EffectRun:
 		p := h.proc(e)
-		h.noteTurn(p, e)
-		h.start(p, e, v, h.Token(v.Token()))
+		t := h.turnTask(p, e, v)
+		t.throttled = p.onlyArrives(e)
+		h.submit(t)
 	case handoff.EffectPiece, handoff.EffectMerge:
 		h.receive(h.proc(e), e, v)
 	case handoff.EffectRestore:
@@ -199,8 +204,8 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 	}
 }
 
-// noteTurn records that a turn begins, so that the process is scanned again and is not passivated as idle.
-func (h *Host) noteTurn(p *process, e *handoff.Effect) {
+// turnTask returns the task of a turn. It records the turn, so that the process is scanned again and is not passivated as idle.
+func (h *Host) turnTask(p *process, e *handoff.Effect, v *handoff.View) *task {
 	if w := &h.written[e.Shard]; !w.Load() && numbered(e) {
 		w.Store(true)
 	}
@@ -208,14 +213,20 @@ func (h *Host) noteTurn(p *process, e *handoff.Effect) {
 	p.uncheck()
 	h.touch(p, e)
 	h.observers.starting(p)
+
+	t := h.work.task()
+	t.to, t.token = h.peerOf(v), h.Token(v.Token())
+	t.add(p, e)
+
+	return t
 }
 
-// start gives one effect to a worker.
-func (h *Host) start(p *process, e *handoff.Effect, v *handoff.View, token segue.Token) {
+// start gives a worker one effect that is not a turn.
+func (h *Host) start(p *process, e *handoff.Effect, v *handoff.View) {
 	t := h.work.task()
-	t.to, t.token = h.peerOf(v), token
+	t.to = h.peerOf(v)
 	t.add(p, e)
-	t.throttled = e.Kind == handoff.EffectRestore || (e.Kind == handoff.EffectRun && p.onlyArrives(e))
+	t.throttled = e.Kind == handoff.EffectRestore
 	h.submit(t)
 }
 
@@ -246,6 +257,14 @@ func (h *Host) do(t *task) {
 	case handoff.EffectRun:
 		defer h.working[p.shard].Add(-1) // also if the handler calls runtime.Goexit
 		defer h.observers.finished(p)
+
+		if !h.takeProcessor(t) {
+			return
+		}
+
+		if t.slot != nil {
+			defer t.slot.Leave()
+		}
 
 		if !numbered(e) {
 			p.readers.Add(1)
@@ -413,7 +432,7 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 
 	if p.in != nil {
 		h.resendable.setUnopened(p, true)
-		h.start(p, e, v, segue.Token{})
+		h.start(p, e, v)
 
 		return
 	}
@@ -423,7 +442,7 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 	h.armAll(p)
 
 	if h.awaitsArrival(p) {
-		h.start(p, e, v, segue.Token{})
+		h.start(p, e, v)
 	}
 }
 

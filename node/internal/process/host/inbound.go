@@ -3,7 +3,6 @@ package host
 import (
 	"sync"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
@@ -62,7 +61,7 @@ func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
 
 	if in.busy == nil && (item.chunk || in.bytes > maxQueued || queued > maxQueuedNode) {
 		in.busy = make(chan struct{})
-		h.start(p, e, v, segue.Token{})
+		h.start(p, e, v)
 	}
 }
 

@@ -38,12 +38,8 @@ func (h *Host) RequestInline(shard segue.ShardID, addr segue.Address, req *hando
 			return false
 		}
 
-		h.noteTurn(p, e)
 		h.working[shard].Add(1)
-
-		t = h.work.task()
-		t.to, t.token = h.peerOf(v), h.Token(v.Token())
-		t.add(p, e)
+		t = h.turnTask(p, e, v)
 
 		return true
 	})

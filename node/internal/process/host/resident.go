@@ -264,7 +264,7 @@ func (h *Host) finish(s *residentSet, r *resident) {
 		if r.deactivate != nil {
 			defer h.recoverPanic(r.p, "the deactivation hook", new(error))
 
-			r.deactivate(r.reason)
+			h.Deactivations.Do(h.overdue, func() { r.deactivate(r.reason) })
 		}
 	})
 }

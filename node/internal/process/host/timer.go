@@ -3,6 +3,7 @@ package host
 import (
 	"container/heap"
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -64,6 +65,9 @@ func (t *timers) disarm(x *timer) {
 	}
 }
 
+// fireBatch bounds the workers that due timers add to the scheduler's queue at once.
+const fireBatch = 256
+
 // run fires due timers until ctx is done. A fired timer leaves the queue, but stays in its process until its turn
 // runs.
 func (t *timers) run(ctx context.Context) {
@@ -72,8 +76,12 @@ func (t *timers) run(ctx context.Context) {
 
 	for {
 		due, wait := t.due()
-		for _, x := range due {
+		for i, x := range due {
 			t.fire(x.p.shard, x.p.Addr, x.id)
+
+			if (i+1)%fireBatch == 0 {
+				runtime.Gosched()
+			}
 		}
 
 		sleep.Reset(wait)

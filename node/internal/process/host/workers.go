@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/percpu"
+	"github.com/segue-cluster/segue/internal/base/throttle"
 )
 
 // A task is a worker's unit of work: one turn, or a batch of processes that move together.
@@ -26,7 +27,8 @@ type task struct {
 	since time.Time     // when it was given to a worker, if its wait is sampled
 	at    int           // index of the current element of works
 
-	throttled bool // it counts towards the limit of Host.arrivals
+	throttled bool            // it counts towards the limit of Host.arrivals
+	slot      *throttle.Slots // in which its turn holds a slot, if any
 
 	frozen    []handoff.Frozen    // outcomes of the freezes so far
 	activated []handoff.Activated // outcomes of the activations so far
