@@ -201,6 +201,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	}
 
 	w.governMemory(m, &cfg)
+	w.governProcessors(m)
 	w.setFailover(m, &cfg)
 
 	if w.adjust != nil {

@@ -125,6 +125,8 @@ func accountKind[S any, P interface {
 
 	return node.NewKind(schema.MustDefine[S](name, schema.Version(version), steps(r.release)...), append(options,
 		node.On("post", func(t *node.Turn, s *S, m post) (struct{}, error) {
+			w.compute()
+
 			if m.To == "" { // only an echo has an outage then
 				if err := downUntil(t, m.Down.Echo); err != nil {
 					return struct{}{}, err
@@ -237,6 +239,8 @@ func (w *world) activationHook(r *run) node.KindOption {
 		if _, twice := active.LoadOrStore(key, true); twice && !r.killed.Load() {
 			w.violatef("hook", "plain/%s was activated twice on %s", key, r.name)
 		}
+
+		w.compute()
 
 		if key == deadlyKey && w.deadly.Load() {
 			r.crashing.Store(true)
