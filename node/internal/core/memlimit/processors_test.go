@@ -14,7 +14,7 @@ import (
 const (
 	procs     = 2
 	timeSlice = 10*time.Millisecond + 3*time.Microsecond
-	// Goroutines start at different instants, and a time slice is odd, so that no two events coincide and runs repeat.
+	// Goroutines start at different instants, and a time slice is odd, so that few events coincide.
 	stagger = 7 * time.Nanosecond
 )
 
@@ -71,9 +71,9 @@ func TestBurstsFinishWithAShortQueue(t *testing.T) {
 		queue           int64
 		within          time.Duration
 	}{
-		"timers compute":                   {memlimit.Background, 1500, 0, 20 * ms, 0, 6, 19 * time.Second},
+		"timers compute":                   {memlimit.Background, 1500, 0, 20 * ms, 0, 4, 16 * time.Second},
 		"timers compute for long":          {memlimit.Background, 100, 0, time.Second, 0, 16, 55 * time.Second},
-		"timers sleep, and then compute":   {memlimit.Background, 1500, 100 * ms, 20 * ms, 0, 40, 30 * time.Second},
+		"timers sleep, and then compute":   {memlimit.Background, 1500, 100 * ms, 20 * ms, 0, 16, 26 * time.Second},
 		"timers sleep":                     {memlimit.Background, 1000, time.Second, 0, 0, 0, 2 * time.Second},
 		"timers sleep in a busy program":   {memlimit.Background, 1000, 100 * ms, 0, 20, 20, 5 * time.Second},
 		"timers compute in a busy program": {memlimit.Background, 300, 0, 20 * ms, 20, 64, 15 * time.Second},
@@ -171,8 +171,8 @@ func TestSleepingHandlerIsNotHeldBackWithOneThatComputes(t *testing.T) {
 
 			sleepers.Wait()
 
-			if took := time.Since(began); took > 15*time.Second {
-				t.Errorf("with priority %v, the sleepers took %v of the burst's 30 s, want at most 15 s", priority, took)
+			if took := time.Since(began); took > 10*time.Second {
+				t.Errorf("with priority %v, the sleepers took %v of the burst's 30 s, want at most 10 s", priority, took)
 			}
 		})
 	}

@@ -27,6 +27,10 @@ const (
 	// For the time caution after a limit was lowered, it grows slowly.
 	caution          = 2 * time.Second
 	cautiousDoubling = 500 * time.Millisecond
+	// A limit grows to this multiple of its use, so that no run waits when the load varies.
+	headroom = 2
+	// timeSlice is how long the Go scheduler lets a goroutine compute before it preempts it.
+	timeSlice = 10 * time.Millisecond
 	// After this many readings without progress, one more run begins: the others may hang, or wait for it.
 	stalledReadings = 16
 	// maxBaseline bounds the delay that counts as caused by the rest of the program.
@@ -46,10 +50,11 @@ type function struct {
 	Priority
 	throttle.Use
 
-	stalled  int           // consecutive readings with waiters in which no run began or ended
-	cautious time.Duration // what is left of [caution]
-	distance float64       // the recent difference between its runs and the goroutines that compute
-	credit   float64       // the fraction of a slot by which the limit has grown
+	stalled      int           // consecutive readings with waiters in which no run began or ended
+	cautious     time.Duration // what is left of [caution]
+	distance     float64       // the recent difference between its runs and the goroutines that compute
+	wasCongested bool          // at the previous reading, under the same limit; a single one may only show a pause of the whole program
+	credit       float64       // the fraction of a slot by which the limit has grown
 }
 
 // observe records a reading of the function's slots.
@@ -65,8 +70,11 @@ func (f *function) observe(u throttle.Use) {
 // floor is the limit that no strain lowers, so that no work starves.
 func (r *regulator) floor() int { return max(r.Procs/2, 1) }
 
-// excess counts the goroutines that wait for a processor, except the one that the reading itself displaced.
-func (r *regulator) excess() int { return r.Runnable - 1 }
+// excess counts the goroutines that wait for a processor, except the one that the reading itself displaced. Many
+// short ones count as the few that would cause the same delay by computing.
+func (r *regulator) excess() int {
+	return min(r.Runnable-1, int(r.Delay*time.Duration(r.Procs)/timeSlice))
+}
 
 func (r *regulator) congested(f *function) bool {
 	return r.excess() > 0 && r.Delay > f.tolerated+2*r.baseline
@@ -74,7 +82,8 @@ func (r *regulator) congested(f *function) bool {
 
 // adjust sets the Limit of each function, given the time that the reading covers.
 func (r *regulator) adjust(elapsed time.Duration) {
-	if f := r.culprit(); f != nil {
+	culprit := r.culprit()
+	if f := culprit; f != nil {
 		// At most the excess can be its fault, so a function whose runs mostly block loses few slots.
 		f.Limit = min(f.Limit, max(f.Held-r.excess(), (f.Held+1)/2, r.floor()))
 		f.cautious = caution
@@ -85,6 +94,7 @@ func (r *regulator) adjust(elapsed time.Duration) {
 	for i := range r.functions {
 		f := &r.functions[i]
 		f.cautious -= elapsed
+		f.wasCongested = r.congested(f) && f != culprit
 
 		if f.Waiting > 0 {
 			waits, atFloor = true, atFloor && f.Held <= r.floor()
@@ -94,7 +104,7 @@ func (r *regulator) adjust(elapsed time.Duration) {
 		case f.stalled >= stalledReadings && f.Limit <= f.Held:
 			f.Limit = f.Held + 1
 		case !r.congested(f):
-			f.grow(max(f.Held+f.Waiting, f.initial*r.Procs), elapsed)
+			f.grow(max(headroom*(f.Held+f.Waiting), f.initial*r.Procs), elapsed)
 		}
 	}
 
@@ -116,7 +126,7 @@ func (r *regulator) culprit() (best *function) {
 		f := &r.functions[i]
 		f.distance += (math.Abs(float64(f.Held-computing)) - f.distance) / 8
 
-		if r.congested(f) && f.Held > r.floor() && (best == nil || f.distance < best.distance) {
+		if f.wasCongested && r.congested(f) && f.Held > r.floor() && (best == nil || f.distance < best.distance) {
 			best = f
 		}
 	}
