@@ -1,2 +1,3 @@
-// Package overload floods real nodes under a memory limit, and checks that none is killed and no write is lost.
+// Package overload floods real nodes under limits of memory and CPU, with slow disks and distant peers. It checks that
+// none is killed or suspended, and that no write is lost.
 package overload

@@ -22,7 +22,7 @@ const limitMiB = 192
 func confine(tb testing.TB, p *fleet.Process) {
 	tb.Helper()
 
-	group, err := joinCgroup(p.PID())
+	group, err := joinCgroup(p.PID(), "memory", map[string]int{"memory.limit_in_bytes": limitMiB << 20})
 	if err != nil {
 		tb.Logf("the limit of %s is only sampled: %v", p.Name, err)
 	}
@@ -53,15 +53,15 @@ func confine(tb testing.TB, p *fleet.Process) {
 }
 
 // joinCgroup moves a process into a new cgroup (v1) below that of the test, and returns its directory.
-func joinCgroup(pid int) (string, error) {
+func joinCgroup(pid int, controller string, settings map[string]int) (string, error) {
 	groups, _ := os.ReadFile("/proc/self/cgroup")
 
-	own := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(groups)
+	own := regexp.MustCompile(`[:,]` + controller + `(?:,\w+)*:(.*)`).FindSubmatch(groups)
 	if own == nil {
-		return "", errors.New("no memory controller of cgroup v1")
+		return "", fmt.Errorf("no %s controller of cgroup v1", controller)
 	}
 
-	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", string(own[1])), "segue-overload")
+	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup", controller, string(own[1])), "segue-overload")
 	if err != nil {
 		return "", err
 	}
@@ -70,7 +70,11 @@ func joinCgroup(pid int) (string, error) {
 		return os.WriteFile(filepath.Join(dir, name), []byte(strconv.Itoa(value)), 0o600)
 	}
 
-	return dir, errors.Join(set("memory.limit_in_bytes", limitMiB<<20), set("cgroup.procs", pid))
+	for name, value := range settings {
+		err = errors.Join(err, set(name, value))
+	}
+
+	return dir, errors.Join(err, set("cgroup.procs", pid))
 }
 
 // numberAfter returns the number that follows a label in a file, or 0 if the file or the label is missing.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/slowsync"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -82,6 +83,10 @@ func work(*node.Turn, *printer, struct{}) (struct{}, error) {
 }
 
 func serve() error {
+	if err := slowsync.Install(); err != nil {
+		return err
+	}
+
 	var checks []schema.Part
 	if os.Getenv(releaseVariable) == checkingRelease {
 		checks = append(checks, schema.Validate(func(order) error { return nil }))
@@ -93,6 +98,7 @@ func serve() error {
 	}
 
 	node.Main(node.Service{App: "orders", Release: os.Getenv(releaseVariable), Kinds: []node.Kind{
+		cruncherKind(),
 		node.NewKind(schema.MustDefine[order]("order", 1, checks...), mirrors, node.On("fill", fill), node.On("announce", announce),
 			node.Query("count", func(_ *node.Turn, o *order, _ struct{}) (count, error) { return count{o.Writes}, nil })),
 		node.NewKind(schema.MustDefine[printer]("printer", 1), node.On("print", printNotice), node.On("work", work),

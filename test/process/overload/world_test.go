@@ -21,15 +21,28 @@ const callers = 32
 
 // A world is a cluster, and the writes that it has acknowledged.
 type world struct {
-	t        testing.TB
-	fleet    *fleettest.Fleet
-	client   *http.Client
-	mirrored bool
-	nodes    []*fleet.Node // the running nodes
-	writes   []int         // the number of acknowledged writes to each order
+	t          testing.TB
+	fleet      *fleettest.Fleet
+	client     *http.Client
+	mirrored   bool
+	env, flags []string      // of every node
+	nodes      []*fleet.Node // the running nodes
+	writes     []int         // the number of acknowledged writes to each order
 }
 
+// newWorld forms a cluster whose timeouts allow for a busy machine.
 func newWorld(tb testing.TB, nodes int) *world {
+	tb.Helper()
+
+	w := emptyWorld(tb, nodes)
+	w.flags = []string{"--shards=64", "--fence-after=10m", "--drain-timeout=3m", "--balance-after=1h", fmt.Sprint("--checkpoint=", !w.mirrored)}
+	w.form()
+
+	return w
+}
+
+// emptyWorld returns a world whose nodes have not started.
+func emptyWorld(tb testing.TB, nodes int) *world {
 	tb.Helper()
 
 	w := &world{t: tb, fleet: fleettest.New(tb), mirrored: nodes > 1}
@@ -39,16 +52,18 @@ func newWorld(tb testing.TB, nodes int) *world {
 		w.nodes = append(w.nodes, w.fleet.NewNode(fmt.Sprint("n", i)))
 	}
 
-	for _, n := range w.nodes {
-		w.start(n, firstRelease, "--expect", fmt.Sprint(nodes))
-	}
-
-	w.awaitReady()
-
 	return w
 }
 
-// start starts a node, with GOMEMLIMIT set as the Helm chart sets it. The timeouts allow for a busy machine.
+func (w *world) form() {
+	for _, n := range w.nodes {
+		w.start(n, firstRelease, "--expect", fmt.Sprint(len(w.nodes)))
+	}
+
+	w.awaitReady()
+}
+
+// start starts a node, with GOMEMLIMIT set as the Helm chart sets it.
 func (w *world) start(n *fleet.Node, release string, flags ...string) {
 	var seeds []string
 
@@ -59,10 +74,9 @@ func (w *world) start(n *fleet.Node, release string, flags ...string) {
 	}
 
 	env := []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", limitMiB*9/10), releaseVariable + "=" + release, fmt.Sprint(mirrorsVariable, "=", w.mirrored)}
-	flags = append(flags, "--join="+strings.Join(seeds, ","), "--shards=64", "--fence-after=10m", "--drain-timeout=3m", "--balance-after=1h",
-		fmt.Sprint("--checkpoint=", !w.mirrored))
+	flags = append(flags, "--join="+strings.Join(seeds, ","))
 
-	fleettest.Must(w.t, n.Start(fleettest.Self(env, flags...)))
+	fleettest.Must(w.t, n.Start(fleettest.Self(append(env, w.env...), append(flags, w.flags...)...)))
 	confine(w.t, n.Process)
 }
 
