@@ -47,9 +47,6 @@ func (x *Codec) decodeCopy(addr segue.Address, r handoff.Record, chunks *Assembl
 	x.Open(&c, &r)
 
 	env := Envelope{Ver: r.Ver, Timers: slices.Clone(r.Timers)}
-	for i := range env.Timers {
-		env.Timers[i].Remaining = max(env.Timers[i].Remaining, 0)
-	}
 
 	return &c, env, c.Load()
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -451,8 +452,8 @@ func (h *Host) armAll(p *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, t := range p.timers {
-		h.timers.arm(t) // an overdue timer fires at once
+	for _, t := range slices.SortedFunc(maps.Values(p.timers), func(a, b *timer) int { return cmp.Compare(a.due, b.due) }) {
+		h.timers.arm(t) // an overdue timer fires at once, so the order matters
 	}
 }
 

@@ -1,6 +1,8 @@
 package host
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -105,8 +107,11 @@ func (h *Host) setTimers(p *process, list []handoff.Timer) {
 	now := h.now()
 	p.timers = make(map[string]*timer, len(list))
 
-	for _, t := range list {
-		p.timers[t.ID] = &timer{p: p, id: t.ID, due: now + max(t.Remaining, 0), body: t.Body, index: -1}
+	list = slices.SortedFunc(slices.Values(list), func(a, b handoff.Timer) int { return cmp.Compare(a.Remaining, b.Remaining) })
+
+	for i, t := range list {
+		overdue := int64(i + 1 - len(list)) // overdue timers are due now, a nanosecond apart so that they keep their order
+		p.timers[t.ID] = &timer{p: p, id: t.ID, due: now + max(t.Remaining, overdue), body: t.Body, index: -1}
 		h.timers.arm(p.timers[t.ID])
 	}
 }
@@ -126,7 +131,7 @@ func (h *Host) envelope(p *process, env image.Envelope) (image.Envelope, error) 
 	env.Timers = make([]handoff.Timer, 0, len(p.timers))
 
 	for _, t := range p.timers {
-		env.Timers = append(env.Timers, handoff.Timer{ID: t.id, Remaining: max(t.due-now, 0), Body: t.body})
+		env.Timers = append(env.Timers, handoff.Timer{ID: t.id, Remaining: t.due - now, Body: t.body})
 	}
 
 	return env, err
