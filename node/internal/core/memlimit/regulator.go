@@ -126,9 +126,13 @@ func (r *regulator) culprit() (best *function) {
 		f := &r.functions[i]
 		f.distance += (math.Abs(float64(f.Held-computing)) - f.distance) / 8
 
-		if f.wasCongested && r.congested(f) && f.Held > r.floor() && (best == nil || f.distance < best.distance) {
+		if r.congested(f) && f.Held > r.floor() && (best == nil || f.distance < best.distance) {
 			best = f
 		}
+	}
+
+	if best != nil && !best.wasCongested {
+		return nil
 	}
 
 	return best
