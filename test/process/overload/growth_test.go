@@ -31,9 +31,9 @@ func (w *world) extendJournal(i int, m extension) (entries int) {
 	return entries
 }
 
-func (w *world) journalEntries(i int) (entries int) {
+func (w *world) journalEntries() (entries int) {
 	w.retry(func() (err error) {
-		entries, err = post(w, "journal", i, "count", "", struct{}{})
+		entries, err = post(w, "journal", 0, "count", "", struct{}{})
 
 		return err
 	})
@@ -54,7 +54,7 @@ func (w *world) growUntilRefused(indexed bool) int {
 		return err
 	})
 
-	return w.journalEntries(0)
+	return w.journalEntries()
 }
 
 func (w *world) awaitJournalMirror() (place admin.Place) {
@@ -79,11 +79,11 @@ func TestOversizedProcessIsInheritedMovedAndRepaired(t *testing.T) {
 	owner := slices.IndexFunc(w.nodes, func(n *fleet.Node) bool { return strings.HasSuffix(place.Owner.Owner, n.Addrs.Gossip) })
 	w.nodes[owner].Kill()
 	w.nodes = slices.Delete(w.nodes, owner, owner+1)
-	w.journalEntries(0)
+	w.journalEntries()
 	w.awaitJournalMirror()
 	w.deploy(2)
 
-	if got := w.journalEntries(0); got != entries {
+	if got := w.journalEntries(); got != entries {
 		t.Errorf("the journal has %d entries, want %d", got, entries)
 	}
 
@@ -105,7 +105,7 @@ func TestOversizedProcessIsSavedAndDeleted(t *testing.T) {
 	w.start(n, firstRelease)
 	w.awaitReady()
 
-	if got := w.journalEntries(0); got != entries {
+	if got := w.journalEntries(); got != entries {
 		t.Errorf("the journal has %d entries, want %d", got, entries)
 	}
 

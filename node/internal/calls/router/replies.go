@@ -33,8 +33,9 @@ func (s *replySizes) expected(q *Request) int {
 // observe raises the prediction at once, and lowers it by at most half.
 func (s *replySizes) observe(q *Request, bytes int) {
 	id, before := messageID{q.Addr.Kind, q.Body.Name}, s.expected(q)
+	bytes = max(bytes, before/2)
 
-	switch bytes = max(bytes, before/2); {
+	switch {
 	case membudget.ReplyCopies*bytes > membudget.Allowance:
 		s.used.Store(true)
 		s.recent.Store(id, bytes)

@@ -71,7 +71,8 @@ func (w LargeWrite) Check(u Usage, reserved int64) error {
 		return nil
 	}
 
-	return fmt.Errorf("%w (%s in use), and has no room to write a state of %d MiB; add nodes, %s", segue.ErrMemoryLimit, u, w.Heap>>20, remedy)
+	return fmt.Errorf("%w (%s in use), and has no room to write a state of %d MiB; add nodes, %s",
+		segue.ErrMemoryLimit, u, w.Heap>>20, remedy)
 }
 
 // AdmitLarge returns an error if a write must not run now. Otherwise it reserves the memory for the copies of the state, until

@@ -67,7 +67,8 @@ func (l *Limiter) dueForWeighing(x host.Process, need host.Need) bool {
 
 // admitBySize judges a write by the size of its state.
 func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
-	e, k, limit := x.Effect, x.Kind(), l.memory.Limit()
+	e, k := x.Effect, x.Kind()
+	limit := l.memory.Limit()
 
 	size, exact := l.Unwritable.sizeOf(x)
 	if !exact {

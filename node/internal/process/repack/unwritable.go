@@ -55,7 +55,8 @@ func (u *Unwritable) Stalled(ctx context.Context, least time.Duration) (text str
 	count, largest := 0, 0
 
 	for key, value := range u.all.Range {
-		addr, w, usage := key.(segue.Address), value.(*refusedWrite), u.memory.Usage()
+		addr, w := key.(segue.Address), value.(*refusedWrite)
+		usage := u.memory.Usage()
 
 		err := w.Check(usage, 0)
 		if err == nil || !u.unchanged(addr, w) {
