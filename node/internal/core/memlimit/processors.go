@@ -15,7 +15,7 @@ const (
 	// The pauses between readings of the scheduler, with and without work that waits for a slot.
 	busyPause = 10 * time.Millisecond
 	calmPause = 100 * time.Millisecond
-	// delayWindow is the time constant of [Processors.Delay].
+	// The time constant of [Processors.Delay].
 	delayWindow = 10 * time.Second
 )
 

@@ -158,7 +158,8 @@ func TestSleepingHandlerIsNotHeldBackWithOneThatComputes(t *testing.T) {
 
 			m := &machine{processors: make(chan struct{}, procs)}
 			p := memlimit.NewProcessors(m.read)
-			sleeping, computing, began := p.Slots(priority), p.Slots(priority), time.Now()
+			sleeping, computing := p.Slots(priority), p.Slots(priority)
+			began := time.Now()
 
 			run(t, p)
 

@@ -29,11 +29,11 @@ const (
 	cautiousDoubling = 500 * time.Millisecond
 	// A limit grows to this multiple of its use, so that no run waits when the load varies.
 	headroom = 2
-	// timeSlice is how long the Go scheduler lets a goroutine compute before it preempts it.
+	// How long the Go scheduler lets a goroutine compute before it preempts it.
 	timeSlice = 10 * time.Millisecond
 	// After this many readings without progress, one more run begins: the others may hang, or wait for it.
 	stalledReadings = 16
-	// maxBaseline bounds the delay that counts as caused by the rest of the program.
+	// The longest delay that counts as caused by the rest of the program.
 	maxBaseline = 250 * time.Millisecond
 )
 

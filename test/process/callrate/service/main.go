@@ -26,7 +26,7 @@ type (
 )
 
 func onAdd(_ *node.Turn, c *counter, m add) (counter, error) {
-	time.Sleep(m.Sleep)
+	time.Sleep(m.Sleep) //nolint:forbidigo // stands for a handler's I/O
 
 	c.N++
 
@@ -77,7 +77,7 @@ func run() error {
 		return err
 	}
 
-	ctx, stop := node.Signals(context.Background())
+	ctx, stop := node.Signals(context.Background()) //nolint:forbidigo // the root of this program
 	defer stop()
 
 	var n *node.Node
@@ -97,6 +97,6 @@ func run() error {
 func main() {
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+		os.Exit(1) //nolint:forbidigo // this is main
 	}
 }
