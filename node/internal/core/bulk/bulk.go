@@ -1,9 +1,12 @@
 // Package bulk passes values between nodes that are too large for one request or answer. The
 // sender offers a value and sends its [Ref]; the receiver fetches it in chunks, so leases and
 // calls on the same connection are not delayed behind it.
+//
+// A [Window] and [Ahead] overlap the round trips of work that needs many requests.
 package bulk
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -14,7 +17,7 @@ import (
 )
 
 const (
-	// ChunkSize is the largest chunk, in bytes. It fits into an answer.
+	// ChunkSize is the size of every chunk but the last, in bytes. It fits into an answer, and is part of the wire format.
 	ChunkSize = wire.MaxBulkFrame - 4<<10
 	// Idle is how long an offer is kept after its last use.
 	Idle = 10 * time.Second
@@ -93,27 +96,39 @@ func (o *Offers) Serve(r *Request) (*Chunk, error) {
 }
 
 // Fetch returns an offered value. It allocates only for bytes that have arrived.
-func Fetch(ref *Ref, ask func(*Request) (*Chunk, error)) ([]byte, error) {
+func Fetch(w *Window, ref *Ref, ask func(context.Context, *Request) (*Chunk, error)) ([]byte, error) {
 	if ref.Size > wire.MaxTransfer {
 		return nil, fmt.Errorf("a transfer of %d bytes exceeds the limit of %d: %w", ref.Size, wire.MaxTransfer, segue.ErrTooLarge)
 	}
 
-	var chunks [][]byte
+	chunks := make([][]byte, (max(ref.Size, 0)+ChunkSize-1)/ChunkSize)
 
-	for offset := 0; offset < ref.Size; {
-		c, err := ask(&Request{ID: ref.ID, Offset: offset})
-		if err != nil {
-			return nil, fmt.Errorf("fetch byte %d of %d: %w", offset, ref.Size, err)
-		}
+	for i := range chunks {
+		offset := i * ChunkSize
+		size := min(ref.Size-offset, ChunkSize)
 
-		if len(c.Bytes) == 0 || len(c.Bytes) > ref.Size-offset {
-			return nil, fmt.Errorf("a chunk of %d bytes at byte %d of %d: %w", len(c.Bytes), offset, ref.Size, segue.ErrInternal)
-		}
+		_ = w.Go(size, func(ctx context.Context) error { // Wait returns the error
+			c, err := ask(ctx, &Request{ID: ref.ID, Offset: offset})
+			if err != nil {
+				return fmt.Errorf("fetch byte %d of %d: %w", offset, ref.Size, err)
+			}
 
-		chunks, offset = append(chunks, c.Bytes), offset+len(c.Bytes)
+			if len(c.Bytes) != size {
+				return fmt.Errorf("a chunk of %d bytes at byte %d of %d: %w", len(c.Bytes), offset, ref.Size, segue.ErrInternal)
+			}
+
+			chunks[i] = c.Bytes
+
+			return nil
+		})
 	}
 
-	_, _ = ask(&Request{ID: ref.ID, Offset: ref.Size}) // release the offer; if that fails, it expires
+	if err := w.Wait(); err != nil {
+		return nil, err
+	}
+
+	// Release the offer in the background. If that fails, it expires.
+	go func() { _, _ = ask(context.WithoutCancel(w.ctx), &Request{ID: ref.ID, Offset: ref.Size}) }()
 
 	return wire.Concat(chunks...), nil
 }

@@ -2,6 +2,7 @@ package bulk_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 )
 
+func fetch(t *testing.T, ref *bulk.Ref, serve func(*bulk.Request) (*bulk.Chunk, error)) ([]byte, error) {
+	t.Helper()
+
+	return bulk.Fetch(new(line).window(t, 1), ref, func(_ context.Context, r *bulk.Request) (*bulk.Chunk, error) { return serve(r) })
+}
+
 func TestOfferLifetime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var offers bulk.Offers
@@ -19,7 +26,7 @@ func TestOfferLifetime(t *testing.T) {
 		value := bytes.Repeat([]byte("1234567"), bulk.ChunkSize/2)
 		fetched, abandoned := offers.Add(segue.NodeID{1}, value), offers.Add(segue.NodeID{1}, value)
 
-		got, err := bulk.Fetch(fetched, func(r *bulk.Request) (*bulk.Chunk, error) {
+		got, err := fetch(t, fetched, func(r *bulk.Request) (*bulk.Chunk, error) {
 			time.Sleep(bulk.Idle - 1)
 
 			return offers.Serve(r)
@@ -28,8 +35,11 @@ func TestOfferLifetime(t *testing.T) {
 			t.Errorf("a slow Fetch = %d bytes, %v, want the %d offered", len(got), err, len(value))
 		}
 
+		time.Sleep(bulk.Idle - 1) // the release is as slow as the chunks
+		synctest.Wait()
+
 		for name, ref := range map[string]*bulk.Ref{"fetched": fetched, "abandoned": abandoned} {
-			if _, err := bulk.Fetch(ref, offers.Serve); !errors.Is(err, segue.ErrRetry) {
+			if _, err := fetch(t, ref, offers.Serve); !errors.Is(err, segue.ErrRetry) {
 				t.Errorf("Fetch of the %s offer = %v, want %v", name, err, segue.ErrRetry)
 			}
 		}
@@ -46,7 +56,7 @@ func TestWrongSizesAreRefused(t *testing.T) {
 		}
 
 		ref.Size = size
-		if got, err := bulk.Fetch(ref, offers.Serve); err == nil {
+		if got, err := fetch(t, ref, offers.Serve); err == nil {
 			t.Errorf("Fetch of %d bytes = %q, want an error", size, got)
 		}
 	}

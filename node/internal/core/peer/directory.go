@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
@@ -22,6 +23,8 @@ type Client struct {
 	Registry *schema.Registry
 
 	Manifests sync.Map // segue.NodeID -> map[string]schema.Manifest
+
+	inFlight atomic.Int64 // see [bulk.Link]
 }
 
 // ExtManifests is the entry of a node's introduction with the manifests of all

@@ -75,13 +75,39 @@ func All[Q, A any](ctx context.Context, list []Q, ask func(ctx context.Context, 
 	return answers, errors.Join(errs...)
 }
 
+// opPing has no method, so every version of Segue answers it at once with [segue.ErrUnsupported].
+const opPing = Op[struct{}, struct{}](0)
+
+// Ping makes an empty round trip to all the nodes at once.
+func (pc *Client) Ping(ctx context.Context, nodes ...segue.NodeID) error {
+	_, err := All(ctx, nodes, func(ctx context.Context, _ int, node segue.NodeID) (none struct{}, _ error) {
+		if _, err := opPing.Ask(ctx, pc, node, &none); !errors.Is(err, segue.ErrUnsupported) {
+			return none, err
+		}
+
+		return none, nil
+	})
+
+	return err
+}
+
+// Window returns a window for operations that wait for the nodes. The caller must stop it.
+func (pc *Client) Window(ctx context.Context, width int, nodes ...segue.NodeID) *bulk.Window {
+	ping := func(ctx context.Context) error { return pc.Ping(ctx, nodes...) }
+
+	return bulk.NewWindow(ctx, bulk.Link{Ping: ping, InFlight: &pc.inFlight}, width)
+}
+
 // Fetch returns inline or, if ref is set, downloads the value in chunks from the node that holds it.
 func Fetch(ctx context.Context, pc *Client, inline []byte, ref *bulk.Ref) ([]byte, error) {
 	if ref == nil {
 		return inline, nil
 	}
 
-	return bulk.Fetch(ref, func(r *bulk.Request) (*bulk.Chunk, error) {
+	w := pc.Window(ctx, 1, ref.Node)
+	defer w.Stop()
+
+	return bulk.Fetch(w, ref, func(ctx context.Context, r *bulk.Request) (*bulk.Chunk, error) {
 		ctx, cancel := context.WithTimeout(ctx, bulk.Idle)
 		defer cancel()
 
