@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
@@ -47,9 +46,9 @@ func (pf *Checker) copyOf(ctx context.Context, addr segue.Address, wait time.Dur
 }
 
 // longTurns returns the processes of the shard that the walk should not wait for.
-func (x *rehearser) longTurns() map[segue.Address]bool {
+func (x *rehearser) longTurns(shard segue.ShardID) map[segue.Address]bool {
 	running := map[segue.Address]bool{}
-	for _, b := range x.svc.Lifecycle.Driver().BusyIn(x.shard, walkWait) {
+	for _, b := range x.svc.Lifecycle.Driver().BusyIn(shard, walkWait) {
 		running[b.Process] = true
 	}
 
@@ -84,21 +83,24 @@ func (x *rehearser) postpone(addr segue.Address) {
 // time or memory runs out are postponed again.
 func (x *rehearser) awaitBusy(ctx context.Context, processes []string) (*RehearseResponse, error) {
 	list, err := parseBusy(processes)
-	if err == nil {
-		err = x.agree(ctx)
-	}
-
 	if err != nil {
 		return nil, err
 	}
 
-	x.until = time.Now().Add(2 * busyWait)
+	x.comparer = x.newComparer() // without sampled turns: the requests for the shards have replayed them
 
 	next, stop := x.svc.copyAll(ctx, list)
 	defer stop()
 
 	for left := len(list); left > 0; {
-		attempts := next()
+		var attempts []copyAttempt
+
+		_ = x.idle(func() error {
+			attempts = next()
+
+			return nil
+		})
+
 		left -= len(attempts)
 
 		if err := x.rehearseCopies(ctx, attempts); err != nil {
@@ -106,7 +108,7 @@ func (x *rehearser) awaitBusy(ctx context.Context, processes []string) (*Rehears
 		}
 	}
 
-	return x.answer("")
+	return x.answer(ctx, &RehearseResponse{})
 }
 
 func parseBusy(processes []string) ([]segue.Address, error) {
@@ -175,13 +177,14 @@ func (pf *Checker) copyAll(ctx context.Context, list []segue.Address) (next func
 }
 
 func (x *rehearser) rehearseCopies(ctx context.Context, attempts []copyAttempt) error {
-	var batch []rehearsed
-
-	began := time.Now()
+	b, err := x.newBatch(ctx)
+	if err != nil {
+		return err
+	}
 
 	for _, a := range attempts {
 		switch {
-		case a.again || time.Now().After(x.until):
+		case a.again || time.Since(x.began) > 2*busyWait:
 			x.postpone(a.addr)
 		case errors.Is(a.err, segue.ErrNotOwner): // its shard has moved, but the rest of the batch may be in other shards
 			x.reportOf(a.addr).Skipped++
@@ -192,13 +195,10 @@ func (x *rehearser) rehearseCopies(ctx context.Context, attempts []copyAttempt) 
 			}
 
 			if ok {
-				batch = append(batch, c)
+				b.add(c)
 			}
 		}
 	}
 
-	err := x.complete(ctx, batch)
-	clock.Pause(ctx, x.pace.rest(time.Since(began)))
-
-	return err
+	return b.send()
 }

@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
-	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
@@ -42,25 +40,31 @@ type (
 	}
 )
 
-// A comparer runs the same messages in this release and another, on the process copies that a [rehearser] makes.
-// See docs/internals/answers.md.
-type comparer struct {
-	svc     *Checker
-	to      handoff.Peer
-	values  bool
-	given   map[*kind.Handler][]replay.Sample
-	census  map[string]uint64
-	changes answers.Changes
-	unable  string         // why the other node cannot take part
-	other   ReplayResponse // the other release's declared behavior changes and capabilities
+// sliceAnswers is what the comparers of one [slice] share.
+type sliceAnswers struct {
+	svc    *Checker
+	values bool
+	given  map[*kind.Handler][]replay.Sample
+	census map[string]uint64
 
-	kinds map[string]*comparedKind
 	known answers.Tally // findings of the whole rehearsal, including tally
 	tally answers.Tally
 
-	turns     map[segue.Address][]*replay.Turn // turns sampled from live traffic, and not replayed yet
-	confirmed map[fieldOf]uint64               // differences of the batch that are not in the tally yet
-	repeating time.Duration                    // spent in [comparer.confirm]
+	confirmed map[fieldOf]uint64 // differences that are not in the tally yet
+	repeating time.Duration      // spent in [comparer.confirm]
+}
+
+// A comparer runs the same messages in this release and another, on the copies that a [rehearser] makes in one shard.
+// See docs/internals/answers.md.
+type comparer struct {
+	*sliceAnswers
+
+	to      handoff.Peer
+	changes answers.Changes
+	other   *ReplayResponse // the other release's capabilities; nil if it cannot take part
+
+	kinds map[string]*comparedKind
+	turns map[segue.Address][]*replay.Turn // turns sampled from live traffic, and not replayed yet
 }
 
 // A subject is the copy of one process.
@@ -93,21 +97,9 @@ const OpAnswers = peer.Op[AnswersRequest, AnswersResponse](peer.MethodAnswers)
 
 // ServeAnswers is [Checker.ServeRehearse] with a comparison of behavior.
 func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*AnswersResponse, error) {
-	c := &comparer{
-		svc: pf, to: host.DryRunPeer(q.Rehearse.To), values: q.Values, census: q.Census, kinds: map[string]*comparedKind{},
+	c := &sliceAnswers{
+		svc: pf, values: q.Values, census: q.Census,
 		known: answers.Tally{Findings: q.Known}, given: map[*kind.Handler][]replay.Sample{}, confirmed: map[fieldOf]uint64{},
-	}
-
-	// A request for postponed busy processes needs no sampled turns: the request for their shard has replayed
-	// them.
-	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 {
-		c.turns = pf.Replays.Turns(func(addr segue.Address) bool {
-			return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After)
-		})
-
-		if r.After == "" {
-			pf.budget.enter(r.Shard)
-		}
 	}
 
 	for i, m := range q.Messages {
@@ -116,30 +108,40 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 		}
 	}
 
-	switch a, err := OpReplay.Ask(ctx, pf.Peers, c.to.Node, &ReplayRequest{}); {
-	case errors.Is(err, segue.ErrUnsupported):
-		c.unable = "the new release runs a version of Segue that cannot compare answers"
-	case err != nil:
-		return nil, err
-	default:
-		c.other = *a
-		c.changes = answers.InEffect(pf.Replays.Changes(), a.Changes)
-	}
-
 	a, err := pf.rehearseSlice(ctx, &q.Rehearse, c)
 	if err != nil {
-		return nil, err
-	}
-
-	if err := c.replayRest(ctx, a.After); err != nil {
 		return nil, err
 	}
 
 	return &AnswersResponse{Rehearsed: *a, Tally: c.tally}, nil
 }
 
+// newComparer returns nil unless behavior is compared.
+func (x *rehearser) newComparer() *comparer {
+	if x.answers == nil {
+		return nil
+	}
+
+	c := &comparer{sliceAnswers: x.answers, to: x.to, other: x.other, kinds: map[string]*comparedKind{}}
+	if x.other != nil {
+		c.changes = answers.InEffect(x.svc.Replays.Changes(), x.other.Changes)
+	}
+
+	return c
+}
+
+// enter takes the sampled turns of the processes that follow a cursor in a shard.
+func (c *comparer) enter(shard segue.ShardID, after string) {
+	shards := c.svc.Cluster.Shards()
+	c.turns = c.svc.Replays.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == shard && follows(addr, after) })
+
+	if after == "" {
+		c.svc.budget.enter(shard)
+	}
+}
+
 // give adds an operator's message to the samples.
-func (c *comparer) give(m GivenMessage) error {
+func (c *sliceAnswers) give(m GivenMessage) error {
 	k := c.svc.Names[m.Kind]
 	if k == nil {
 		return kind.Unknown(c.svc.Kinds, m.Kind)
@@ -223,11 +225,12 @@ func (c *comparer) runHere(ctx context.Context, t *comparedReplay) (answers.Outc
 	return c.svc.Replays.Try(ctx, t.of.addr, t.of.record, &t.Replay, c.svc.Images.Peer(c.to))
 }
 
-// finish runs replays in the other release, and counts the differences.
-func (c *comparer) finish(ctx context.Context, list []*comparedReplay) error {
+// finish runs the replays of a batch in the other release, and counts the differences.
+func (c *comparer) finish(ctx context.Context, b *batch) error {
+	list := b.replays
 	runnable := slices.DeleteFunc(slices.Clone(list), func(t *comparedReplay) bool { return t.skipped != "" })
 
-	outcomes, err := c.runThere(ctx, runnable)
+	outcomes, err := b.runThere(ctx, runnable)
 	if err != nil {
 		return err
 	}
@@ -236,7 +239,7 @@ func (c *comparer) finish(ctx context.Context, list []*comparedReplay) error {
 		c.judge(t, &outcomes[i])
 	}
 
-	if err := c.removeNoise(ctx, runnable); err != nil {
+	if err := c.removeNoise(ctx, b, runnable); err != nil {
 		return err
 	}
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
@@ -45,15 +46,11 @@ const OpLoad = peer.Op[LoadRequest, LoadResponse](peer.MethodLoad)
 
 // ServeLoad watches this node's writes, and rehearses some written and some random processes.
 func (pf *Checker) ServeLoad(ctx context.Context, q *LoadRequest) (*LoadResponse, error) {
-	x, done, err := pf.newRehearser(ctx, 0, q.To)
+	x, done, err := pf.newRehearser(ctx, nil, ownership.Move{To: q.To})
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-
-	if err := x.agree(ctx); err != nil {
-		return nil, err
-	}
 
 	began := time.Now()
 	writes := pf.Stats.WatchWrites(ctx, watchTime)

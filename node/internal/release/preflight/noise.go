@@ -34,17 +34,17 @@ type candidate struct {
 
 // removeNoise repeats the replays that differ, with other random numbers. It takes a few at a time,
 // because a field that has differed often enough needs no more repetitions.
-func (c *comparer) removeNoise(ctx context.Context, list []*comparedReplay) error {
+func (c *comparer) removeNoise(ctx context.Context, b *batch, list []*comparedReplay) error {
 	const atOnce = 16
 
 	for some := range slices.Chunk(c.where(list, func(*answers.Finding) bool { return true }), atOnce) {
-		for _, t := range some {
-			t.discount(func(d *candidate) bool { return c.known.Finding(t.handler.name, d.NoiseField()).Clock })
-		}
+		c.discountClocks(some)
 
-		if err := c.repeatBoth(ctx, some); err != nil {
+		if err := c.repeatBoth(ctx, b, some); err != nil {
 			return err
 		}
+
+		c.discountClocks(list) // another batch may have found one during the requests
 
 		if err := c.confirm(ctx, some); err != nil {
 			return err
@@ -54,7 +54,14 @@ func (c *comparer) removeNoise(ctx context.Context, list []*comparedReplay) erro
 	return c.removeClocks(ctx, list)
 }
 
-func (c *comparer) repeatBoth(ctx context.Context, list []*comparedReplay) error {
+// discountClocks discounts the differences in fields that are known to depend on the clock.
+func (c *comparer) discountClocks(list []*comparedReplay) {
+	for _, t := range list {
+		t.discount(func(d *candidate) bool { return c.known.Finding(t.handler.name, d.NoiseField()).Clock })
+	}
+}
+
+func (c *comparer) repeatBoth(ctx context.Context, b *batch, list []*comparedReplay) error {
 	doubtful := func(f *answers.Finding) bool { return !f.Established(c.confirmed[fieldOf{f.Handler, f.Field}]) }
 
 	for range newRepetitions {
@@ -66,7 +73,7 @@ func (c *comparer) repeatBoth(ctx context.Context, list []*comparedReplay) error
 
 		list = c.where(list, doubtful)
 
-		outcomes, err := c.runThere(ctx, list)
+		outcomes, err := b.runThere(ctx, list)
 		if err != nil {
 			return err
 		}

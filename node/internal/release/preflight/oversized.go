@@ -165,20 +165,16 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 		return err
 	}
 
-	x, done, err := pf.newRehearser(ctx, segue.ShardOf(addr, pf.Cluster.Shards()), to)
+	x, done, err := pf.newRehearser(ctx, nil, ownership.Move{To: to})
 	if err != nil {
 		return err
 	}
 	defer done()
 
-	if err := x.agree(ctx); err != nil {
-		return err
-	}
-
 	if target := pf.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxRehearsedBytes && !target.Legacy()) {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
-		c, err := statescan.Check(ctx, pf.Host, x.shard, addr)
+		c, err := statescan.Check(ctx, pf.Host, segue.ShardOf(addr, pf.Cluster.Shards()), addr)
 		if err == nil && c.Unencodable != nil {
 			p.Stays = c.Unencodable.Error()
 		}

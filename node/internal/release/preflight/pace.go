@@ -4,6 +4,7 @@ import "time"
 
 const (
 	tripTolerance = 250 * time.Microsecond // tolerance above twice the shortest round trip
+	maxTripDelay  = 10 * time.Millisecond  // replaces the second of those round trips over a distance
 	shortRest     = 2                      // rest as a multiple of the preceding work
 	longRest      = 8                      // replaces shortRest while a machine or the network is busy
 	maxRest       = 500 * time.Millisecond
@@ -25,8 +26,11 @@ func (p *pace) probed(trip time.Duration) {
 		p.least = trip
 	}
 
-	p.busy = trip > 2*p.least+tripTolerance
+	p.busy = trip > p.least+min(p.least, maxTripDelay)+tripTolerance
 }
+
+// cycle returns the time from the start of a batch with this much work to the start of the next.
+func (p *pace) cycle(work time.Duration) time.Duration { return work + p.rest(work) }
 
 // rest returns how long to rest after work of the given duration.
 func (p *pace) rest(took time.Duration) time.Duration {
@@ -35,4 +39,20 @@ func (p *pace) rest(took time.Duration) time.Duration {
 	}
 
 	return min(shortRest*took, maxRest)
+}
+
+// A batchCost is the time that a batch has taken.
+type batchCost struct {
+	here     time.Duration // on this node
+	away     time.Duration // in requests to the target
+	trips    int           // the number of those requests
+	decoding time.Duration // the part of away that the target has reported
+}
+
+// work returns the time without the distance, given the shortest round trip to the target, or 0 for a neighbor. Jitter hides
+// short work of a distant target, which is therefore taken to work at least as long as this node.
+func (c batchCost) work(least time.Duration) time.Duration {
+	travel := time.Duration(c.trips) * (least + least/8)
+
+	return c.here + min(max(c.away-travel, c.here, 2*c.decoding), c.away)
 }

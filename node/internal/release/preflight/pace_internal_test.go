@@ -26,3 +26,23 @@ func TestPaceOfARehearsal(t *testing.T) {
 		}
 	}
 }
+
+func TestDistanceIsNotWork(t *testing.T) {
+	t.Parallel()
+
+	const ms = time.Millisecond
+
+	for name, tt := range map[string]struct {
+		cost        batchCost
+		least, want time.Duration
+	}{
+		"neighbor":      {batchCost{here: 3 * ms, away: 2 * ms, trips: 2}, 0, 5 * ms},
+		"jitter":        {batchCost{here: ms, away: 170 * ms, trips: 2}, 80 * ms, 2 * ms},
+		"slow decoding": {batchCost{here: ms, away: 170 * ms, trips: 2, decoding: 4 * ms}, 80 * ms, 9 * ms},
+		"slow handlers": {batchCost{here: ms, away: 280 * ms, trips: 2}, 80 * ms, 101 * ms},
+	} {
+		if got := tt.cost.work(tt.least); got != tt.want {
+			t.Errorf("%s: work = %v, want %v", name, got, tt.want)
+		}
+	}
+}

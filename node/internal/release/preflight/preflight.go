@@ -62,17 +62,14 @@ type Checker struct {
 
 	cleared    clearedShards
 	budget     replayBudget
-	unmeasured atomic.Int64 // processes that size scans have yet to visit
-	rehearsing chan pace    // lets one rehearser run at a time, which takes the pacing state out and puts it back
+	unmeasured atomic.Int64  // processes that size scans have yet to visit
+	rehearsing chan struct{} // lets one [slice] run at a time
+	waiting    atomic.Int32  // requests that wait for rehearsing
 }
 
 // NewChecker returns an idle checker.
 func NewChecker(cfg Config) *Checker {
-	pf := &Checker{Config: cfg}
-	pf.rehearsing = make(chan pace, 1)
-	pf.rehearsing <- pace{}
-
-	return pf
+	return &Checker{Config: cfg, rehearsing: make(chan struct{}, 1)}
 }
 
 // Check refuses a rollout, before anything moves, if a kind cannot be converted from the current hosts to the

@@ -20,7 +20,7 @@ import (
 // progressInterval is the time between two progress reports of a rehearsal.
 const progressInterval = 500 * time.Millisecond
 
-// A rehearsal coordinates the conversion of copies to another release and back, one shard at a time at each owner.
+// A rehearsal coordinates the conversion of copies to another release and back, one request at a time at each owner.
 // It holds all progress. Owners keep none between requests, so their work ends when the requests stop.
 type rehearsal struct {
 	svc   *Checker

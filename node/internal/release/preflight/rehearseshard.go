@@ -3,29 +3,29 @@ package preflight
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
-	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // Limits of a rehearsal.
 const (
-	// Copies that are held and sent at a time; one copy may be larger.
+	// Copies in one request to the target; one copy may be larger.
 	maxBatch      = 16
 	maxBatchBytes = 16 << 10
-	// MaxSlice limits one request, so that the caller can cancel. The current batch still completes.
+	// MaxSlice limits one request between neighbors, so that the caller can cancel. The batches in flight still complete.
 	MaxSlice = 500 * time.Millisecond
 	// Limits the failures that a response or a report lists. All failures are counted.
 	maxFailures = 100
@@ -42,6 +42,8 @@ type (
 		// Busy lists the processes to rehearse, instead of Shard and After. It is sent only to an owner that has
 		// reported them in [RehearseResponse].Busy.
 		Busy []string `msgpack:"b,omitempty"`
+		// Further lists the shards to continue with while time remains. Segue 0.5.0 and earlier refuse it as a bad request.
+		Further []ownership.Move `msgpack:"m,omitempty"`
 	}
 	// RehearseResponse has the results of one time slice.
 	RehearseResponse struct {
@@ -50,21 +52,24 @@ type (
 		Failures []Failure   `msgpack:"f"`
 		// Busy lists the skipped processes that a later request may wait for.
 		Busy []string `msgpack:"b,omitempty"`
+		// Further counts the further shards that were begun. After belongs to the last of them.
+		Further int `msgpack:"m,omitempty"`
 	}
 )
 
-// A rehearser sends copies of one shard's processes to another node for a dry run.
+// A rehearser is the part of a slice that sends copies to one target for a dry run.
 type rehearser struct {
-	svc      *Checker
-	shard    segue.ShardID
+	*slice
+
 	to       handoff.Peer
+	window   *bulk.Window
 	converts map[string]bool
-	kinds    map[string]*kindReport
-	failures []Failure
-	busy     []string // postponed processes
 	pace     pace
-	until    time.Time // end of the slice
-	answers  *comparer // nil unless behavior is compared
+	comparer *comparer // of the current shard; nil unless behavior is compared
+
+	opened  chan struct{} // closed once the fields below are set
+	refusal error
+	other   *ReplayResponse // the target's declared changes of behavior; nil if it compares none
 }
 
 // A rehearsed is a copy that is ready for its dry run.
@@ -80,85 +85,57 @@ type rehearsed struct {
 // OpRehearse is answered by [Checker.ServeRehearse].
 const OpRehearse = peer.Op[RehearseRequest, RehearseResponse](peer.MethodRehearse)
 
-// ServeRehearse rehearses as many processes of an owned shard as the time allows, and at least one batch. The node
+// ServeRehearse rehearses as many processes of owned shards as the time allows, and at least one batch. The node
 // serves one such request at a time.
 func (pf *Checker) ServeRehearse(ctx context.Context, q *RehearseRequest) (*RehearseResponse, error) {
 	return pf.rehearseSlice(ctx, q, nil)
 }
 
-func (pf *Checker) rehearseSlice(ctx context.Context, q *RehearseRequest, c *comparer) (*RehearseResponse, error) {
-	x, done, err := pf.newRehearser(ctx, q.Shard, q.To)
+func (pf *Checker) rehearseSlice(ctx context.Context, q *RehearseRequest, a *sliceAnswers) (*RehearseResponse, error) {
+	moves := append([]ownership.Move{{Shard: q.Shard, To: q.To}}, q.Further...)
+
+	x, done, err := pf.newRehearser(ctx, a, moves...)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 
-	x.answers = c
-
 	if len(q.Busy) > 0 {
 		return x.awaitBusy(ctx, q.Busy)
 	}
 
-	list, err := pf.processesAfter(q.Shard, q.After)
-	if err != nil {
-		return nil, err
-	}
+	x.length = min(time.Duration(q.Time), MaxSlice)
 
-	if err := x.agree(ctx); err != nil {
-		return nil, err
-	}
-
-	x.until = time.Now().Add(min(time.Duration(q.Time), MaxSlice))
-
-	last := ""
-	running := x.longTurns()
-
-	for len(list) > 0 && (last == "" || time.Now().Before(x.until)) {
-		began := time.Now()
-
-		k, err := x.batch(ctx, list, running)
-		if err != nil {
-			return nil, err
-		}
-
-		last, list = list[k-1].String(), list[k:]
-
-		if !clock.Pause(ctx, x.pace.rest(time.Since(began))) {
-			return nil, context.Cause(ctx)
-		}
-	}
-
-	if len(list) == 0 {
-		last = ""
-	}
-
-	return x.answer(last)
+	return x.walk(ctx, moves, q.After)
 }
 
-// newRehearser waits until no other rehearser runs on this node. The caller must call done.
-func (pf *Checker) newRehearser(ctx context.Context, shard segue.ShardID, to segue.NodeID) (x *rehearser, done func(), err error) {
-	x = &rehearser{svc: pf, shard: shard, to: host.DryRunPeer(to), converts: map[string]bool{}, kinds: map[string]*kindReport{}}
+// open negotiates the schema versions of the copies on both nodes, and the comparison of behavior, in one round trip.
+func (x *rehearser) open(ctx context.Context) {
+	defer close(x.opened)
 
-	select {
-	case x.pace = <-pf.rehearsing:
-		return x, func() { pf.rehearsing <- x.pace }, nil
-	case <-ctx.Done():
-		return nil, nil, context.Cause(ctx)
-	}
-}
+	var (
+		requests         sync.WaitGroup
+		there, comparing error
+	)
 
-// agree negotiates the schema versions of the copies, on both nodes.
-func (x *rehearser) agree(ctx context.Context) error {
-	list, err := x.svc.Peers.ManifestsOf(ctx, x.to.Node)
-	if err == nil {
-		err = x.svc.Host.Negotiate(x.to, list)
+	requests.Go(func() { _, there = OpDryRun.Ask(ctx, x.svc.Peers, x.to.Node, &DryRunRequest{Agree: true}) })
+
+	if x.answers != nil {
+		requests.Go(func() { x.other, comparing = OpReplay.Ask(ctx, x.svc.Peers, x.to.Node, &ReplayRequest{}) })
 	}
 
-	if err == nil {
-		_, err = OpDryRun.Ask(ctx, x.svc.Peers, x.to.Node, &DryRunRequest{Agree: true})
+	list, here := x.svc.Peers.ManifestsOf(ctx, x.to.Node)
+	if here == nil {
+		here = x.svc.Host.Negotiate(x.to, list)
 	}
 
-	return err
+	requests.Wait()
+
+	if errors.Is(comparing, segue.ErrUnsupported) {
+		comparing = nil
+	}
+
+	x.refusal = cmp.Or(comparing, here, there)
 }
 
 // processesAfter returns the processes of a shard that follow the given address, in order.
@@ -194,65 +171,58 @@ func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Ad
 	return list, nil
 }
 
-// batch rehearses the first processes of the list and returns how many.
-func (x *rehearser) batch(ctx context.Context, list []segue.Address, running map[segue.Address]bool) (int, error) {
-	var batch []rehearsed
+// walkShard sends at least one batch of the listed processes, which follow a cursor in a shard. It returns the next cursor.
+func (x *rehearser) walkShard(ctx context.Context, shard segue.ShardID, list []segue.Address, after string) (string, error) {
+	x.comparer = x.newComparer()
+	if x.comparer != nil {
+		x.comparer.enter(shard, after)
+	}
 
-	size, k := 0, 0
+	running := x.longTurns(shard)
 
-	for k < len(list) && k < maxBatch && size < maxBatchBytes && (k == 0 || time.Now().Before(x.until)) {
-		c, ok, err := x.prepareIfIdle(ctx, list[k], running[list[k]])
+	for more := true; more; {
+		b, err := x.newBatch(ctx)
+		if err == nil {
+			list, after, err = x.fill(ctx, b, list, running)
+		}
+
+		more = after != "" && !x.over()
+		if err == nil && !more && x.comparer != nil {
+			err = x.comparer.replayRest(ctx, b, after)
+		}
+
+		if err == nil {
+			err = b.send()
+		}
+
 		if err != nil {
-			return 0, err
+			return "", err
+		}
+	}
+
+	return after, nil
+}
+
+// fill adds the first processes of the list to a batch. It returns the others and their cursor, which is "" if there are none.
+func (x *rehearser) fill(
+	ctx context.Context, b *batch, list []segue.Address, running map[segue.Address]bool,
+) (rest []segue.Address, after string, _ error) {
+	for i, addr := range list {
+		if i > 0 && (i == maxBatch || b.bytes >= maxBatchBytes || x.over()) {
+			return list[i:], list[i-1].String(), nil
+		}
+
+		c, ok, err := x.prepareIfIdle(ctx, addr, running[addr])
+		if err != nil {
+			return nil, "", err
 		}
 
 		if ok {
-			batch = append(batch, c)
-			size += len(c.record)
+			b.add(c)
 		}
-
-		k++
 	}
 
-	return k, x.complete(ctx, batch)
-}
-
-// complete sends copies to the other node and counts the results.
-func (x *rehearser) complete(ctx context.Context, batch []rehearsed) error {
-	if len(batch) == 0 {
-		return nil
-	}
-
-	began := time.Now()
-	if _, err := x.try(ctx, nil); err != nil {
-		return err
-	}
-
-	trip := time.Since(began) // round trip of an empty request
-	x.pace.probed(trip)
-
-	results, err := x.try(ctx, batch)
-	if err != nil {
-		return err
-	}
-
-	x.count(batch, results, trip)
-
-	return x.compare(ctx, batch)
-}
-
-// compare runs the replays of a batch in the other release, and counts the differences.
-func (x *rehearser) compare(ctx context.Context, batch []rehearsed) error {
-	if x.answers == nil {
-		return nil
-	}
-
-	var replays []*comparedReplay
-	for i := range batch {
-		replays = append(replays, batch[i].replays...)
-	}
-
-	return x.answers.finish(ctx, replays)
+	return nil, "", nil
 }
 
 // count tallies the results of a batch. Each predicted pause includes the round trip.
@@ -286,6 +256,9 @@ func (x *rehearser) reportOf(addr segue.Address) *kindReport {
 	if k == nil {
 		k = &kindReport{KindTally: KindTally{Kind: addr.Kind}}
 		x.kinds[addr.Kind] = k
+	}
+
+	if _, known := x.converts[addr.Kind]; !known {
 		x.converts[addr.Kind] = x.svc.Host.Converts(addr.Kind, x.to)
 	}
 
@@ -329,8 +302,8 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		return out, false, nil
 	}
 
-	if x.answers != nil {
-		out.replays, err = x.answers.begin(ctx, &subject{addr: addr, record: &c.Record, sent: out.record})
+	if x.comparer != nil {
+		out.replays, err = x.comparer.begin(ctx, &subject{addr: addr, record: &c.Record, sent: out.record})
 	}
 
 	return out, true, err
@@ -389,19 +362,4 @@ func (x *rehearser) fail(k *kindReport, f *Failure) {
 	if len(x.failures) < maxFailures {
 		x.failures = append(x.failures, *f)
 	}
-}
-
-func (x *rehearser) answer(after string) (*RehearseResponse, error) {
-	a := &RehearseResponse{After: after, Failures: x.failures, Busy: x.busy}
-
-	for _, kind := range slices.Sorted(maps.Keys(x.kinds)) {
-		t, err := x.kinds[kind].tally()
-		if err != nil {
-			return nil, err
-		}
-
-		a.Kinds = append(a.Kinds, t)
-	}
-
-	return a, nil
 }

@@ -96,13 +96,19 @@ func (pf *Checker) recordOf(encoded []byte) (*handoff.Record, error) {
 }
 
 // runThere runs replays in the other release, and returns their outcomes in order.
-func (c *comparer) runThere(ctx context.Context, list []*comparedReplay) ([]answers.Outcome, error) {
-	outcomes := make([]answers.Outcome, 0, len(list))
+func (b *batch) runThere(ctx context.Context, list []*comparedReplay) ([]answers.Outcome, error) {
+	c, outcomes := b.comparer, make([]answers.Outcome, 0, len(list))
 
 	for len(outcomes) < len(list) {
 		rest := list[len(outcomes):]
 
-		a, err := OpReplay.Ask(ctx, c.svc.Peers, c.to.Node, replayRequest(rest))
+		var a *ReplayResponse
+
+		err := b.ask(func() (err error) {
+			a, err = OpReplay.Ask(ctx, c.svc.Peers, c.to.Node, replayRequest(rest))
+
+			return err
+		})
 
 		switch {
 		case err != nil:

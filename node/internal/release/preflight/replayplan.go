@@ -28,11 +28,11 @@ const (
 	loadsPerKind = 64
 	// Limits the pending timers of one process that are run for each handler.
 	timersPerHandler = 4
-	// The time that one request to an owner may spend on replaying the sampled turns of one handler.
+	// The time that one request to an owner may spend on replaying the sampled turns of one handler in one shard.
 	replayTime = 500 * time.Millisecond
 )
 
-// A comparedKind has the handlers of a kind, with the samples that they had when the current request began.
+// A comparedKind has the handlers of a kind, with the samples that they had when the current request began the shard.
 type comparedKind struct {
 	*kind.Kind
 
@@ -91,8 +91,8 @@ func (c *comparer) kind(name string) *comparedKind {
 // unfit returns why no handler of a kind can be compared, "" if some may be.
 func (c *comparer) unfit(name string) string {
 	switch {
-	case c.unable != "":
-		return c.unable
+	case c.other == nil:
+		return "the new release runs a version of Segue that cannot compare answers"
 	case c.svc.Host.AnswersWrongly(name):
 		return "the old release has failed this gate itself"
 	case c.svc.Images.Peer(c.to).Restarts(name):
@@ -245,12 +245,10 @@ func (k *comparedKind) messageReplays(h *comparedHandler, s *subject) (list []*c
 	return list
 }
 
-// replayRest replays the sampled turns of the processes that this request has passed without copying them, because
+// replayRest adds to a batch the sampled turns of the processes that this request has passed without copying them, because
 // they have ended, are busy or have grown too large. The request got as far as the address last, which is "" at
 // the end of the shard.
-func (c *comparer) replayRest(ctx context.Context, last string) error {
-	var list []*comparedReplay
-
+func (c *comparer) replayRest(ctx context.Context, b *batch, last string) error {
 	for addr := range c.turns {
 		if (last != "" && follows(addr, last)) || c.unfit(addr.Kind) != "" {
 			continue
@@ -261,10 +259,10 @@ func (c *comparer) replayRest(ctx context.Context, last string) error {
 			return err
 		}
 
-		list = append(list, replays...)
+		b.replays = append(b.replays, replays...)
 	}
 
-	return c.finish(ctx, list)
+	return nil
 }
 
 // follows reports whether addr comes after the address in cursor, in the order in which a shard is rehearsed.

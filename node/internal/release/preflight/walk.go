@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,7 +31,21 @@ const (
 
 // run rehearses the moves, all owners at the same time, and then the processes that were busy.
 func (x *rehearsal) run(ctx context.Context, moves []ownership.Move) {
-	eachRoute(x.svc.routes(moves), func(_ route, moves []ownership.Move) { x.follow(ctx, moves) })
+	byOwner := map[segue.NodeID][]ownership.Move{}
+
+	x.svc.Cluster.Table(func(t *ownership.Table) {
+		for _, m := range moves {
+			owner := t.Shards[m.Shard].Owner
+			byOwner[owner] = append(byOwner[owner], m)
+		}
+	})
+
+	var owners sync.WaitGroup
+	for _, moves := range byOwner {
+		owners.Go(func() { x.follow(ctx, moves) })
+	}
+
+	owners.Wait()
 
 	until := time.Now().Add(busyTime)
 	if !x.until.IsZero() { // a time-limited sample does not wait for busy processes
@@ -41,7 +56,7 @@ func (x *rehearsal) run(ctx context.Context, moves []ownership.Move) {
 }
 
 // eachRoute visits the routes of one owner in turn, and those of different owners concurrently.
-func eachRoute[T any](routes map[route]T, visit func(route, T)) {
+func eachRoute(routes map[route][]string, visit func(route, []string)) {
 	byOwner := map[segue.NodeID][]route{}
 	for w := range routes {
 		byOwner[w.from] = append(byOwner[w.from], w)
@@ -60,53 +75,75 @@ func eachRoute[T any](routes map[route]T, visit func(route, T)) {
 	wg.Wait()
 }
 
-// follow rehearses the moves of one route, until too many of them fail.
-func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
-	failed := 0
+// An itinerary is what remains of one owner's moves.
+type itinerary struct {
+	moves []ownership.Move
+	after string // the cursor in the first shard
+	// The most moves in one request. It is 1 after a failure, so that the next error concerns a known shard, and doubles
+	// with each success.
+	span   int
+	single bool                 // the owner's version of Segue takes one move in a request
+	failed map[segue.NodeID]int // shards in a row, by target
+}
 
-	for i, m := range moves {
-		if x.over() {
-			return
-		}
-
-		err := x.shard(ctx, m)
-		if err == nil {
-			failed = 0
-
-			continue
-		}
-
-		failed++
-		if failed == maxFailedShards || ctx.Err() != nil {
-			x.leave("shard %d, and %d others that were skipped: %v", m.Shard, len(moves)-i-1, err)
-
-			return
-		}
-
-		x.leave("shard %d: %v", m.Shard, err)
+// advance passes the moves that a response has completed.
+func (it *itinerary) advance(a *RehearseResponse) {
+	done := a.Further
+	if a.After == "" {
+		done++
 	}
+
+	for _, m := range it.moves[:done] {
+		delete(it.failed, m.To)
+	}
+
+	it.moves, it.after = it.moves[done:], a.After
+
+	if !it.single {
+		it.span = min(2*it.span, len(it.moves))
+	}
+}
+
+// follow rehearses the moves of one owner.
+func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
+	it := &itinerary{moves: moves, span: len(moves), failed: map[segue.NodeID]int{}}
+
+	for again := false; len(it.moves) > 0 && (again || !x.over()); {
+		a, err := x.ask(ctx, it.moves[:it.span], it.after)
+		again = err != nil
+
+		switch {
+		case err == nil:
+			it.advance(a)
+		case it.span > 1:
+			it.span, it.single = 1, errors.Is(err, segue.ErrBadRequest)
+		case peer.Permanent(err) || !x.backOff(ctx):
+			x.skip(ctx, it, err)
+
+			again = false
+		}
+	}
+}
+
+// skip gives up the first shard of an itinerary and, after too many failures, all others with the same target.
+func (x *rehearsal) skip(ctx context.Context, it *itinerary, err error) {
+	m := it.moves[0]
+	it.moves, it.after = it.moves[1:], ""
+
+	it.failed[m.To]++
+	if it.failed[m.To] < maxFailedShards && ctx.Err() == nil {
+		x.leave("shard %d: %v", m.Shard, err)
+
+		return
+	}
+
+	before := len(it.moves)
+	it.moves = slices.DeleteFunc(it.moves, func(other ownership.Move) bool { return other.To == m.To })
+	x.leave("shard %d, and %d others that were skipped: %v", m.Shard, before-len(it.moves), err)
 }
 
 // over reports whether the time has run out for a rehearsal that only takes a sample.
 func (x *rehearsal) over() bool { return !x.until.IsZero() && time.Now().After(x.until) }
-
-// shard rehearses one shard with the node that it would go to.
-func (x *rehearsal) shard(ctx context.Context, m ownership.Move) error {
-	q := &RehearseRequest{Shard: m.Shard, To: m.To, Time: int64(x.slice)}
-
-	for {
-		a, err := x.ask(ctx, q)
-
-		switch {
-		case err == nil && (a.After == "" || x.over()):
-			return nil
-		case err == nil:
-			q.After = a.After
-		case peer.Permanent(err) || !x.backOff(ctx):
-			return err
-		}
-	}
-}
 
 // backOff pauses after a failed request, and reports whether to repeat it.
 func (x *rehearsal) backOff(ctx context.Context) bool {
@@ -127,8 +164,9 @@ func (x *rehearsal) recount(ctx context.Context) (census, error) {
 	}
 }
 
-// ask lets the present owner of a shard rehearse some of it.
-func (x *rehearsal) ask(ctx context.Context, q *RehearseRequest) (*RehearseResponse, error) {
+// ask lets the present owner of the first shard rehearse some of the moves.
+func (x *rehearsal) ask(ctx context.Context, moves []ownership.Move, after string) (*RehearseResponse, error) {
+	q := &RehearseRequest{Shard: moves[0].Shard, To: moves[0].To, After: after, Time: int64(x.slice), Further: moves[1:]}
 	w := route{to: q.To}
 
 	x.svc.Cluster.Table(func(t *ownership.Table) { w.from = t.Shards[q.Shard].Owner })
@@ -145,10 +183,23 @@ func (x *rehearsal) ask(ctx context.Context, q *RehearseRequest) (*RehearseRespo
 		return nil, err
 	}
 
+	if a.Further < 0 || a.Further > len(q.Further) {
+		return nil, fmt.Errorf("%s began %d of %d further shards: %w", x.svc.Peers.NameOf(w.from), a.Further, len(q.Further), segue.ErrInternal)
+	}
+
+	targets := map[segue.ShardID]segue.NodeID{}
+	for _, m := range moves {
+		targets[m.Shard] = m.To
+	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	x.busy[w] = append(x.busy[w], a.Busy...)
+	for _, process := range a.Busy {
+		addr, _ := segue.ParseAddress(process) // the owner has formatted it
+		w.to = targets[segue.ShardOf(addr, x.svc.Cluster.Shards())]
+		x.busy[w] = append(x.busy[w], process)
+	}
 
 	return a, nil
 }

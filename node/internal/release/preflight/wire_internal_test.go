@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
@@ -34,6 +35,8 @@ func TestPreflightWireFormat(t *testing.T) {
 	wiretest.Message(t, "counted", &CountResponse{Counts: []processCount{{Shard: 3, Kind: "page", N: 4}}})
 	wiretest.Message(t, "rehearse", &RehearseRequest{Shard: 3, To: id, After: "page/home", Time: 5})
 	wiretest.Message(t, "rehearsed", &RehearseResponse{After: "page/home", Kinds: []KindTally{tally}, Failures: []Failure{fail}})
+	wiretest.Message(t, "rehearse_further", &RehearseRequest{Shard: 3, To: id, Further: []ownership.Move{{Shard: 4, To: id}}})
+	wiretest.Message(t, "rehearsed_further", &RehearseResponse{Further: 1})
 	wiretest.Message(t, "try", &DryRunRequest{Agree: true, Records: []DryRunRecord{{Process: "page/home", Record: []byte{1, 2}}}})
 	wiretest.Message(t, "tried", &DryRunResponse{Results: []DryRunResult{{Took: 5, Parked: true, Failure: &fail}, {}}})
 	wiretest.Message(t, "answers", &AnswersRequest{
