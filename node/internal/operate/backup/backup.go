@@ -29,6 +29,8 @@ type run struct {
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
 
+	unbatched sync.Map // the owners that refuse [Request].Save, by node ID
+
 	mu     sync.Mutex // guards shards
 	shards []shardRun
 }
@@ -124,21 +126,11 @@ func (r *run) copyAll() error {
 		}
 	})
 
-	g := newGroup(r.ctx)
-	defer g.stop()
+	if err := r.copyShards(); err != nil {
+		r.fail(explainLoss(err))
+	}
 
 	for shard := range segue.ShardID(len(r.shards)) {
-		if r.ctx.Err() == nil {
-			err := r.svc.list(r.ctx, ListRequest{Shard: shard, Ended: true, Lossy: r.losses.include(shard)},
-				func(addr segue.Address) error {
-					return g.start(func(ctx context.Context) error { return r.await(ctx, addr) })
-				})
-			if err != nil {
-				r.fail(explainLoss(err))
-			}
-		}
-
-		_ = g.drain() // a failed copy cancels r.ctx, whose cause is returned below
 		r.closeShard(shard)
 	}
 
@@ -166,7 +158,10 @@ func (r *run) closeShard(id segue.ShardID) {
 }
 
 // await starts the copy of a process if necessary, and waits for it. The copy continues if ctx ends.
-func (r *run) await(ctx context.Context, addr segue.Address) error {
+//
+// If the caller has the process's reply already, await uses it unless a copy has started. The reply is then still
+// consistent, because no message from or to the process is delivered before its copy starts.
+func (r *run) await(ctx context.Context, addr segue.Address, reply *operator.BackupReply) error {
 	r.mu.Lock()
 	s := &r.shards[segue.ShardOf(addr, uint32(len(r.shards)))]
 
@@ -182,7 +177,7 @@ func (r *run) await(ctx context.Context, addr segue.Address) error {
 		go func() {
 			defer close(done)
 
-			if err := r.tolerate(addr, r.copyOne(addr)); err != nil {
+			if err := r.tolerate(addr, r.copyOne(addr, reply)); err != nil {
 				r.fail(explainLoss(fmt.Errorf("failed to copy %s: %w", addr, err)))
 			}
 		}()
@@ -201,15 +196,21 @@ func (r *run) await(ctx context.Context, addr segue.Address) error {
 	return context.Cause(r.ctx)
 }
 
-func (r *run) copyOne(addr segue.Address) error {
+func (r *run) copyOne(addr segue.Address, reply *operator.BackupReply) error {
 	if err := r.cut.awaitSettled(r.ctx, addr); err != nil {
 		return err
 	}
 
 	p := backupfile.Process{Address: addr}
 
-	err := retry(r.ctx, func(ctx context.Context) error {
-		a, err := r.svc.query(ctx, addr, &operator.BackupQuery{})
+	err := retry(r.ctx, func(ctx context.Context) (err error) {
+		a := reply
+		reply = nil // its offer may expire
+
+		if a == nil {
+			a, err = r.svc.query(ctx, addr, &operator.BackupQuery{})
+		}
+
 		if err != nil {
 			return err
 		}
@@ -265,7 +266,7 @@ func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
 	for _, name := range q.Processes {
 		addr, err := segue.ParseAddress(name)
 		if err == nil {
-			err = r.await(ctx, addr)
+			err = r.await(ctx, addr, nil)
 		}
 
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
@@ -51,9 +52,15 @@ func (s *Service) settledLosses(ctx context.Context) (losses, error) {
 		return losses{}, err
 	}
 
-	for shard := range segue.ShardID(s.Cluster.Shards()) {
-		q := &Request{List: &ListRequest{Shard: shard, After: afterAll}}
-		if _, err := s.askOwner(ctx, shard, func() *Request { return q }); err != nil && !errors.Is(err, segue.ErrProcessLost) {
+	reach := func(ctx context.Context, shard int) (int, error) {
+		q := &Request{List: &ListRequest{Shard: segue.ShardID(shard), After: afterAll}}
+		_, err := s.askOwner(ctx, q.List.Shard, func() *Request { return q })
+
+		return shard, err
+	}
+
+	for shard, err := range bulk.Ahead(ctx, int(s.Cluster.Shards()), listsAtOnce, reach) {
+		if err != nil && !errors.Is(err, segue.ErrProcessLost) {
 			return losses{}, fmt.Errorf("failed to reach the owner of shard %d: %w", shard, err)
 		}
 	}

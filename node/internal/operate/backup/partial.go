@@ -107,21 +107,21 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 func (p *partial) stageAll(ctx context.Context) error {
 	// Staging requests are never canceled: an abandoned one could arrive after the request that releases its
 	// process, and leave the process staged.
-	g := newGroup(context.WithoutCancel(ctx))
-	defer g.stop()
+	w := p.svc.window(context.WithoutCancel(ctx))
+	defer w.Stop()
 
 	for saved, err := range p.in.All() {
 		err = firstError(err, ctx.Err())
 		if err == nil && p.selection.match(saved.Address) {
-			err = g.startRecord(saved, p.take)
+			err = startRecord(w, saved, p.take)
 		}
 
 		if err != nil {
-			return firstError(g.drain(), err)
+			return firstError(w.Wait(), err)
 		}
 	}
 
-	return firstError(g.drain(), p.selection.unmatched(), p.refusal())
+	return firstError(w.Wait(), p.selection.unmatched(), p.refusal())
 }
 
 // take checks one process and, unless this is a dry run, stages it.
@@ -301,14 +301,14 @@ func (p *partial) releaseAll(ctx context.Context, progress func(uint64)) error {
 		released uint64
 	)
 
-	g := newGroup(ctx)
-	defer g.stop()
+	w := p.svc.window(ctx)
+	defer w.Stop()
 
 	for addr, t := range p.taken {
 		progress(released * p.in.Totals.Processes / uint64(len(p.taken)))
 		released++
 
-		_ = g.start(func(ctx context.Context) error { // cannot fail: errors are collected in failed instead
+		_ = w.Go(0, func(ctx context.Context) error { // cannot fail: errors are collected in failed instead
 			err := p.releaseOne(ctx, addr, t)
 
 			p.mu.Lock()
@@ -320,7 +320,7 @@ func (p *partial) releaseAll(ctx context.Context, progress func(uint64)) error {
 		})
 	}
 
-	if err := firstError(g.drain(), failed); err != nil {
+	if err := firstError(w.Wait(), failed); err != nil {
 		return err
 	}
 

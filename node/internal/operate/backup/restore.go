@@ -126,8 +126,8 @@ func (s *Service) settle(ctx context.Context) error {
 
 // readAll checks and stages every process, and verifies the file.
 func (r *restore) readAll(ctx context.Context) error {
-	g := newGroup(ctx)
-	defer g.stop()
+	w := r.svc.window(ctx)
+	defer w.Stop()
 
 	for p, err := range r.in.All() {
 		switch {
@@ -136,7 +136,7 @@ func (r *restore) readAll(ctx context.Context) error {
 			err = r.begin(ctx, p)
 		case r.staging.Committed:
 		default:
-			err = g.startRecord(p, r.take)
+			err = startRecord(w, p, r.take)
 		}
 
 		if err != nil {
@@ -148,7 +148,7 @@ func (r *restore) readAll(ctx context.Context) error {
 		return r.requireEmpty(ctx)
 	}
 
-	return g.drain()
+	return w.Wait()
 }
 
 // begin finds out whether this pass starts or resumes the restore, and stages the anchor.
@@ -180,12 +180,13 @@ func (r *restore) begin(ctx context.Context, anchor backupfile.Process) error {
 }
 
 func (r *restore) requireEmpty(ctx context.Context) error {
-	for shard := range segue.ShardID(r.svc.Cluster.Shards()) {
-		err := r.svc.list(ctx, ListRequest{Shard: shard}, func(addr segue.Address) error {
-			return fmt.Errorf("the cluster is not empty: it holds %s; %s: %w", addr, newClusterAdvice, segue.ErrRefused)
-		})
+	for list, err := range r.svc.lists(ctx, nil) {
 		if err != nil {
 			return err
+		}
+
+		if len(list) > 0 {
+			return fmt.Errorf("the cluster is not empty: it holds %s; %s: %w", list[0], newClusterAdvice, segue.ErrRefused)
 		}
 	}
 
@@ -287,26 +288,25 @@ func (r *restore) release(ctx context.Context, progress func(uint64)) error {
 	}
 
 	releaseOthers := func(ctx context.Context) error {
-		g := newGroup(ctx)
-		defer g.stop()
+		w := r.svc.window(ctx)
+		defer w.Stop()
 
-		for shard := range segue.ShardID(r.svc.Cluster.Shards()) {
-			err := r.svc.list(ctx, ListRequest{Shard: shard}, func(addr segue.Address) error {
+		for list, err := range r.svc.lists(ctx, nil) {
+			for i := 0; i < len(list) && err == nil; i++ {
 				released++
 
 				progress(released)
-				if addr == r.anchor {
-					return nil
+				if addr := list[i]; addr != r.anchor {
+					err = w.Go(0, func(ctx context.Context) error { return apply(ctx, addr, operator.Release) })
 				}
+			}
 
-				return g.start(func(ctx context.Context) error { return apply(ctx, addr, operator.Release) })
-			})
 			if err != nil {
 				return err
 			}
 		}
 
-		return g.drain()
+		return w.Wait()
 	}
 
 	progress(0)

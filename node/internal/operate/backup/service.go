@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
@@ -27,7 +27,7 @@ import (
 const (
 	// Patience is how long one process, shard or node may be unavailable before a backup or restore fails.
 	Patience = time.Minute
-	// Parallel is the number of processes that are copied or restored at a time.
+	// Parallel is the number of processes that are copied at a time, or restored at a time between neighbors.
 	parallel = 32
 )
 
@@ -69,6 +69,8 @@ type Request struct {
 	// Rewinds is a capability probe. A node refuses it if it cannot reset the messages between restored processes
 	// to their state in the backup; see [operator.Rewind].
 	Rewinds bool `msgpack:"w,omitempty"`
+	// Save asks the owner of these processes for copies. Segue 0.5.0 and earlier refuse it as a bad request.
+	Save []string `msgpack:"s,omitempty"`
 }
 
 // A Response answers a [Request]. It is part of the wire format.
@@ -82,6 +84,8 @@ type Response struct {
 	UnreadableMessage string `msgpack:"m,omitempty"`
 	// Ended is why the checked process would be restored without its state.
 	Ended string `msgpack:"ended,omitempty"`
+	// Saved has the copies of the first processes of Save.
+	Saved []operator.BackupReply `msgpack:"s,omitempty"`
 }
 
 // OpBackup is answered by [Service.Serve].
@@ -100,6 +104,8 @@ func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *
 		a.List, err = s.serveList(q.List)
 	case q.Check != nil:
 		err = s.serveCheck(ctx, q.Check, a)
+	case len(q.Save) > 0:
+		a.Saved = s.serveSave(ctx, q.Save)
 	case q.Recovers, q.Rewinds:
 	case q.Flush:
 		if s.Flush != nil {
@@ -225,55 +231,16 @@ func temporary(err error) bool {
 		errors.Is(err, segue.ErrStorage)
 }
 
-// A group runs up to [parallel] functions at a time, and cancels its context at the first error.
-type group struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	slots  chan struct{}
-	wg     sync.WaitGroup
+// window returns a window for the steps of a restore. The caller must stop it.
+func (s *Service) window(ctx context.Context) *bulk.Window {
+	return s.Peers.Window(ctx, parallel, s.hosts()...)
 }
 
-func newGroup(ctx context.Context) *group {
-	ctx, cancel := context.WithCancelCause(ctx)
-
-	return &group{ctx: ctx, cancel: cancel, slots: make(chan struct{}, parallel)}
-}
-
-// start waits for a free slot. It returns the group's error, if there is one.
-func (g *group) start(f func(context.Context) error) error {
-	g.slots <- struct{}{}
-
-	g.wg.Go(func() {
-		defer func() { <-g.slots }()
-
-		if err := f(g.ctx); err != nil {
-			g.cancel(err)
-		}
-	})
-
-	return context.Cause(g.ctx)
-}
-
-// startRecord is [group.start] for a saved process. After a large record it waits for all functions, so that only
-// one such record is in memory at a time.
-func (g *group) startRecord(p backupfile.Process, f func(context.Context, backupfile.Process) error) error {
-	err := g.start(func(ctx context.Context) error { return f(ctx, p) })
-	if len(p.Record) > operator.MaxInline {
-		err = g.drain()
+// startRecord starts f for a saved process, and waits until there is room to read another one of that size.
+func startRecord(w *bulk.Window, p backupfile.Process, f func(context.Context, backupfile.Process) error) error {
+	if err := w.Go(len(p.Record), func(ctx context.Context) error { return f(ctx, p) }); err != nil {
+		return err
 	}
 
-	return err
-}
-
-// drain waits until no function runs, and returns the first error.
-func (g *group) drain() error {
-	g.wg.Wait()
-
-	return context.Cause(g.ctx)
-}
-
-// stop cancels the running functions and waits for them.
-func (g *group) stop() {
-	g.cancel(nil)
-	g.wg.Wait()
+	return w.Ready(len(p.Record))
 }

@@ -27,6 +27,8 @@ func TestWireFormat(t *testing.T) {
 		List:       backup.ListResponse{Addresses: []string{"a/1"}, More: true},
 		Unreadable: "why",
 	})
+	wiretest.Message(t, "save", &backup.Request{Save: []string{"a/1"}})
+	wiretest.Message(t, "saved", &backup.Response{Saved: []operator.BackupReply{{Saved: saved}}})
 	wiretest.Message(t, "query", &operator.BackupQuery{Delivered: ids, Staging: true})
 	wiretest.Message(t, "reply", &operator.BackupReply{Saved: saved, Outbox: true, Delivered: ids, Staging: operator.Staging{Backup: "B", Committed: true}})
 	wiretest.Message(t, "step", &operator.RestoreStep{Action: operator.Release, Backup: "B", Saved: saved})

@@ -1,0 +1,152 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/node/internal/process/operator"
+)
+
+const (
+	// A round takes no further shard once it has this many processes.
+	roundProcesses = 16 << 10
+	// Limits of one request for copies. The last copy may exceed saveBytes and saveTime.
+	saveProcesses = 256
+	saveBytes     = 128 << 10
+	saveTime      = time.Second
+)
+
+// A round is a run of shards that are copied together, so that one request serves several shards of an owner.
+type round struct {
+	shards    []segue.ShardID
+	byOwner   map[segue.NodeID][]segue.Address
+	processes int
+	// The number of requests at a time. Each may end with a copy of any size. Where processes are few they may all be
+	// large, so it is at most the number of processes in the fullest shard.
+	lanes int
+}
+
+// copyShards copies the listed processes of all shards.
+func (r *run) copyShards() error {
+	var shard segue.ShardID
+
+	next := &round{byOwner: map[segue.NodeID][]segue.Address{}}
+
+	for list, err := range r.svc.lists(r.ctx, &r.losses) {
+		if err != nil {
+			return err
+		}
+
+		var owner segue.NodeID
+
+		r.svc.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[shard].Owner })
+
+		next.shards = append(next.shards, shard)
+		next.byOwner[owner] = append(next.byOwner[owner], list...)
+		next.processes += len(list)
+		next.lanes = max(next.lanes, min(len(list), parallel), 1)
+		shard++
+
+		if next.processes >= roundProcesses || int(shard) == len(r.shards) {
+			if err := r.copyRound(next); err != nil {
+				return err
+			}
+
+			next = &round{byOwner: map[segue.NodeID][]segue.Address{}}
+		}
+	}
+
+	return nil
+}
+
+func (r *run) copyRound(of *round) error {
+	var batches errgroup.Group
+
+	batches.SetLimit(of.lanes)
+
+	for owner, list := range of.byOwner {
+		for batch := range slices.Chunk(list, min(len(list)/of.lanes+1, saveProcesses)) {
+			batches.Go(func() error { return r.copyBatch(owner, batch) })
+		}
+	}
+
+	err := batches.Wait() // after an error r.ctx has ended, and with it the other batches
+
+	for _, shard := range of.shards {
+		r.closeShard(shard)
+	}
+
+	return err
+}
+
+// copyBatch copies processes of one owner. If that returns no copy, the next process goes through the router, which retries.
+// After an error of the request, the rest of the batch does too.
+func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
+	names := make([]string, len(batch))
+
+	for i, addr := range batch {
+		if err := r.cut.awaitSettled(r.ctx, addr); err != nil {
+			return err
+		}
+
+		names[i] = addr.String()
+	}
+
+	var saved []operator.BackupReply
+
+	_, single := r.unbatched.Load(owner)
+
+	for i, addr := range batch {
+		if len(saved) == 0 && !single {
+			a, err := ask(r.ctx, r.svc.Peers, owner, &Request{Save: names[i:]})
+			single = err != nil
+
+			if err == nil {
+				saved = a.Saved
+			} else if errors.Is(err, segue.ErrBadRequest) {
+				r.unbatched.Store(owner, true)
+			}
+		}
+
+		var reply *operator.BackupReply
+		if len(saved) > 0 {
+			reply, saved = &saved[0], saved[1:]
+		}
+
+		if err := r.await(r.ctx, addr, reply); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// serveSave copies the first of the processes, one at a time. It stops at an error, and after a copy that must be fetched.
+func (s *Service) serveSave(ctx context.Context, processes []string) (saved []operator.BackupReply) {
+	began, size := time.Now(), 0
+
+	for _, name := range processes[:min(len(processes), saveProcesses)] {
+		addr, err := segue.ParseAddress(name)
+		if err != nil {
+			break
+		}
+
+		a, err := s.query(ctx, addr, &operator.BackupQuery{})
+		if err != nil {
+			break
+		}
+
+		saved, size = append(saved, *a), size+len(a.Saved.Record)
+		if a.Saved.Offer != nil || size >= saveBytes || time.Since(began) >= saveTime {
+			break
+		}
+	}
+
+	return saved
+}
