@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -20,6 +23,10 @@ import (
 const (
 	sliceTime    = time.Second // how long an owner works before it reports its progress
 	retryTimeout = time.Minute // how long a shard is retried without progress
+
+	// A rewrite works on one more shard at a time for each lanePer of the round trip to the owners, up to maxLanes.
+	lanePer  = 4 * time.Millisecond
+	maxLanes = 16
 )
 
 // The bodies of [OpRewrite]. They are part of the wire format.
@@ -38,7 +45,7 @@ type (
 	}
 )
 
-// Rewrite has the owners store outdated processes again in the current schema version, one shard after the other.
+// Rewrite has the owners store outdated processes again in the current schema version.
 // An interrupted run needs no saved position, because the versions in the store show what remains.
 func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (sum admin.Rewrite, _ error) {
 	if k := s.Names[r.Kind]; k != nil {
@@ -50,28 +57,82 @@ func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress 
 	}
 
 	sum.Shards = int(s.Cluster.Shards())
-	q := &SliceRequest{Kind: r.Kind, Rate: cmp.Or(r.Rate, admin.DefaultRewriteRate)}
+	progress(sum)
 
-	for sum.ShardsDone < sum.Shards {
-		progress(sum)
-		q.Shard = segue.ShardID(sum.ShardsDone)
+	var mu sync.Mutex // guards sum
 
-		a, err := s.askOwner(ctx, q)
-		if err != nil {
-			return sum, fmt.Errorf("shard %d: %w", q.Shard, err)
-		}
+	count := func(a *SliceResponse) {
+		mu.Lock()
+		defer mu.Unlock()
 
 		sum.Rewritten += a.Tally.Rewritten
 		sum.Unreadable += a.Tally.Unreadable
 		sum.Example = cmp.Or(sum.Example, a.Tally.Example)
 
-		q.After = a.After
 		if a.After == "" {
 			sum.ShardsDone++
 		}
+
+		if sum.ShardsDone < sum.Shards {
+			progress(sum)
+		}
 	}
 
-	return sum, nil
+	rate := cmp.Or(r.Rate, admin.DefaultRewriteRate)
+	lanes := min(s.lanes(ctx), batchSize(rate), sum.Shards)
+
+	shards, ctx := errgroup.WithContext(ctx)
+	shards.SetLimit(lanes)
+
+	for shard := range segue.ShardID(s.Cluster.Shards()) {
+		shards.Go(func() error {
+			return s.rewriteShard(ctx, &SliceRequest{Shard: shard, Kind: r.Kind, Rate: rate / lanes}, count)
+		})
+	}
+
+	err := shards.Wait()
+
+	return sum, err
+}
+
+// lanes returns how many shards should share the rate, so that round trips to owners and mirrors overlap.
+func (s *Service) lanes(ctx context.Context) int {
+	ctx, cancel := context.WithTimeout(ctx, maxLanes*lanePer)
+	defer cancel()
+
+	var owners []segue.NodeID
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		for id, m := range t.Members {
+			if m.Hosting && !m.Fenced {
+				owners = append(owners, id)
+			}
+		}
+	})
+
+	began := time.Now()
+	_ = s.Peers.Ping(ctx, owners...) // only its time matters
+
+	return min(1+int(time.Since(began)/lanePer), maxLanes)
+}
+
+// rewriteShard passes each slice of a shard to count.
+func (s *Service) rewriteShard(ctx context.Context, q *SliceRequest, count func(*SliceResponse)) error {
+	for ctx.Err() == nil {
+		a, err := s.askOwner(ctx, q)
+		if err != nil {
+			return fmt.Errorf("shard %d: %w", q.Shard, err)
+		}
+
+		count(a)
+
+		q.After = a.After
+		if a.After == "" {
+			return nil
+		}
+	}
+
+	return context.Cause(ctx)
 }
 
 // check refuses a rewrite while a node of another version may own or mirror the processes.
