@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
@@ -30,6 +31,13 @@ type Scanner struct {
 
 // keysBytes limits the total size of the keys in one response. The last key may exceed it.
 const keysBytes = 64 << 10
+
+// A scan has up to pagesAtOnce requests in flight. An owner whose keys do not fit into its first response gets
+// pagesPerOwner of them, for different shards.
+const (
+	pagesAtOnce   = 32
+	pagesPerOwner = 4
+)
 
 // The bodies of [OpKeys]. They are part of the wire format.
 type (
@@ -74,8 +82,8 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 
 	progressed, backoff := time.Now(), router.Backoff()
 
-	for len(rest) > 0 {
-		left, err := sc.someKeys(ctx, Request{Kind: kind, Prefix: prefix, Shards: rest}, yield)
+	for pages := 1; len(rest) > 0; pages = pagesPerOwner {
+		left, err := sc.someKeys(ctx, Request{Kind: kind, Prefix: prefix, Shards: rest}, pages, yield)
 
 		switch {
 		case errors.Is(err, errScanStopped):
@@ -106,18 +114,31 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 // errScanStopped means that the consumer has stopped the iteration.
 var errScanStopped = errors.New("enough")
 
-// someKeys asks each owner once, and returns the cursors of the unfinished shards in order. If an owner fails, it
+// someKeys asks each owner for some pages, and returns the cursors of the unfinished shards in order. If an owner fails, it
 // returns the error along with that owner's unchanged cursors.
-func (sc *Scanner) someKeys(ctx context.Context, q Request, yield func(string) bool) (left []shardKeys, err error) {
+func (sc *Scanner) someKeys(ctx context.Context, q Request, pages int, yield func(string) bool) (left []shardKeys, err error) {
+	var (
+		owners []segue.NodeID
+		parts  [][]shardKeys
+	)
+
 	for owner, shards := range sc.byOwner(q.Shards) {
-		q.Shards = shards
-
-		a, failed := sc.askForKeys(ctx, owner, &q)
-		if failed != nil {
-			left, err = append(left, shards...), errors.Join(err, failed)
-
-			continue
+		for part := range slices.Chunk(shards, (len(shards)+pages-1)/pages) {
+			owners, parts = append(owners, owner), append(parts, part)
 		}
+	}
+
+	ask := func(ctx context.Context, i int) (*Response, error) {
+		a, err := sc.askForKeys(ctx, owners[i], &Request{Kind: q.Kind, Prefix: q.Prefix, Shards: parts[i]})
+		if err != nil {
+			a = &Response{Rest: parts[i]}
+		}
+
+		return a, err
+	}
+
+	for a, failed := range bulk.Ahead(ctx, len(parts), pagesAtOnce, ask) {
+		err = errors.Join(err, failed)
 
 		for _, key := range a.Keys {
 			if !yield(key) {

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/calls/outbox"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/deadletter"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
@@ -75,9 +76,11 @@ func (b *Backend) DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cur
 		list.Errors = append(list.Errors, err.Error())
 	}
 
-	for i := 0; i < len(page.Processes) && list.Next == ""; i++ {
+	read := func(ctx context.Context, i int) ([]image.DeadLetter, error) { return s.letters(ctx, page.Processes[i]) }
+	i := 0
+
+	for letters, err := range bulk.Ahead(ctx, len(page.Processes), sendersAtOnce, read) {
 		sender := page.Processes[i]
-		letters, err := s.letters(ctx, sender)
 
 		switch {
 		case err != nil && s.only != "":
@@ -90,6 +93,12 @@ func (b *Backend) DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cur
 			start := slices.IndexFunc(letters, func(d image.DeadLetter) bool { return sender == from && d.ID == first })
 			listLetters(sender, letters[max(start, 0):], &list)
 		}
+
+		if list.Next != "" {
+			break
+		}
+
+		i++
 	}
 
 	if list.Next == "" && next != "" {

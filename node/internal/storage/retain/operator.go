@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -16,11 +18,14 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-// maxRead is the most bytes of a file in one response.
-const maxRead = 256 << 10
+const (
+	maxRead     = 256 << 10 // bytes of a file in each response but the last; part of the wire format
+	readsAtOnce = 4
+)
 
 // The bodies of [OpRetained]. They are part of the wire format.
 type (
@@ -228,15 +233,19 @@ func (s *Service) FetchCopy(ctx context.Context, id string, open func(backupfile
 	seen := map[segue.Address]bool{}
 
 	for _, next := range passes(c.files) {
-		in := &remoteFile{read: func(offset int64) (*Response, error) {
-			return s.ask(ctx, c.NodeID, &Request{Path: next.path, Offset: offset})
-		}}
+		read, stop := iter.Pull2(bulk.Ahead(ctx, math.MaxInt, readsAtOnce, func(ctx context.Context, i int) (*Response, error) {
+			return s.ask(ctx, c.NodeID, &Request{Path: next.path, Offset: int64(i) * maxRead})
+		}))
 
 		later := func(addr segue.Address) bool {
 			return slices.Contains(next.later, segue.ShardOf(addr, s.Cluster.Shards()))
 		}
 
-		if err := merge(out, in, seen, later); err != nil {
+		err := merge(out, &remoteFile{read: read}, seen, later)
+
+		stop()
+
+		if err != nil {
 			return fmt.Errorf("%s on %s: %w", next.path, c.Node, err)
 		}
 	}
@@ -266,15 +275,14 @@ func merge(out *backupfile.Writer, in io.Reader, seen map[segue.Address]bool, la
 
 // A remoteFile reads a file of another node.
 type remoteFile struct {
-	read   func(offset int64) (*Response, error)
-	offset int64
-	rest   []byte
+	read func() (*Response, error, bool)
+	rest []byte
 }
 
 // Read implements [io.Reader].
 func (f *remoteFile) Read(b []byte) (int, error) {
 	if len(f.rest) == 0 {
-		a, err := f.read(f.offset)
+		a, err, _ := f.read()
 		if err != nil {
 			return 0, err
 		}
@@ -284,7 +292,6 @@ func (f *remoteFile) Read(b []byte) (int, error) {
 		}
 
 		f.rest = a.Bytes
-		f.offset += int64(len(a.Bytes))
 	}
 
 	n := copy(b, f.rest)
