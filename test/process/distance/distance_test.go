@@ -133,7 +133,7 @@ func (s *site) compare(b *testing.B, name string, operation func() (uint64, erro
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 func BenchmarkDistance(b *testing.B) {
-	for _, load := range []struct{ documents, bytes int }{{1100, 100}, {400, 16 << 10}, {50_000, 100}, {10_000, 16 << 10}, {6, 8 << 20}} {
+	for _, load := range []struct{ documents, bytes int }{{1100, 100}, {400, 16 << 10}, {20_000, 100}, {2000, 16 << 10}, {6, 8 << 20}} {
 		b.Run(fmt.Sprintf("%dx%dB", load.documents, load.bytes), func(b *testing.B) {
 			s, ctx := newSite(b, load.documents, load.bytes), b.Context()
 

@@ -1,0 +1,71 @@
+//go:build scenarios
+
+package distance_test
+
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue/admin"
+)
+
+func (s site) rehearse(trips, documents int) (r admin.Rehearsal) {
+	s.t.Helper()
+	s.within(trips, "rehearsal", documents, func() (_ int, err error) {
+		messages := []admin.SampleMessage{{Kind: "document", Handler: "summarize", Message: []byte("{}")}}
+		r, err = s.Node(0).Admin().Rehearse(s.t.Context(), admin.RehearsalRequest{To: "1.1.0", Messages: &messages}, nil)
+
+		return int(r.Rehearsed), err
+	})
+
+	return r
+}
+
+func TestRehearsal(t *testing.T) {
+	t.Parallel()
+
+	for name, tt := range map[string]struct{ nodes, shards, documents, bytes, trips int }{
+		"small":     {3, 256, 1100, 100, 40},
+		"16 KiB":    {3, 256, 200, 16 << 10, 80},
+		"one shard": {1, 1, 3000, 10, 50},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				old, next := release("1.0.0", plain), release("1.1.0", plain)
+				old.Shards, next.Shards = uint32(tt.shards), uint32(tt.shards)
+
+				s := newSite(t, tt.nodes, old)
+				callEach(s, tt.documents, fill{tt.bytes})
+
+				for range tt.nodes {
+					s.Start(next)
+				}
+
+				if r := s.rehearse(tt.trips, tt.documents); r.Result != admin.RehearsalPassed || r.Answers.Verdict != admin.AnswersPass {
+					t.Errorf("the rehearsal is %s, with the answers %+v", r.Result, r.Answers)
+				}
+			})
+		})
+	}
+}
+
+func TestOverlappingBatchesTellNoiseFromDifferences(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		const documents = 600
+
+		s := newSite(t, 1, release("1.0.0", noisy(0)))
+		callEach(s, documents, fill{10})
+		s.Start(release("1.1.0", noisy(1)))
+
+		found := map[string]uint64{}
+
+		for _, d := range s.rehearse(120, documents).Answers.Differences {
+			if d.Status != admin.DifferenceNoise {
+				found[d.Field] = d.Processes
+			}
+		}
+
+		if len(found) != 1 || found["reply.Bytes"] != documents {
+			t.Errorf("the differences are %v, want only reply.Bytes, in all %d processes", found, documents)
+		}
+	})
+}
