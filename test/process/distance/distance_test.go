@@ -59,7 +59,7 @@ type site struct {
 	documents int
 }
 
-func newSite(b *testing.B, documents, bytes int) *site {
+func newSite(b *testing.B, documents, length int) *site {
 	b.Helper()
 
 	s, f := &site{documents: documents}, fleettest.New(b)
@@ -92,7 +92,7 @@ func newSite(b *testing.B, documents, bytes int) *site {
 	for i := range documents {
 		group.Go(func() error {
 			url := fmt.Sprintf("http://%s/v1/call/document/%d/fill", s.Addrs.Gateway, i)
-			_, err := fleet.Post(b.Context(), client, url, fmt.Sprintf(`{"Bytes":%d}`, bytes))
+			_, err := fleet.Post(b.Context(), client, url, fmt.Sprintf(`{"Bytes":%d}`, length))
 
 			return err
 		})

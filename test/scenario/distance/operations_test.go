@@ -5,12 +5,14 @@ package distance_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 )
 
 func TestBackupAndRestore(t *testing.T) {
-	simulate(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const documents = 1000
 
 		var file bytes.Buffer
@@ -38,7 +40,8 @@ func TestBackupAndRestore(t *testing.T) {
 }
 
 func TestListingsAndRewrite(t *testing.T) {
-	simulate(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const documents = 200
 
 		s := newSite(t, 5, release("1.0.0", plain))

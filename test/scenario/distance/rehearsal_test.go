@@ -4,6 +4,7 @@ package distance_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 )
@@ -29,7 +30,8 @@ func TestRehearsal(t *testing.T) {
 		"one shard": {1, 1, 3000, 10, 50},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
 				old, next := release("1.0.0", plain), release("1.1.0", plain)
 				old.Shards, next.Shards = uint32(tt.shards), uint32(tt.shards)
 
@@ -49,7 +51,8 @@ func TestRehearsal(t *testing.T) {
 }
 
 func TestOverlappingBatchesTellNoiseFromDifferences(t *testing.T) {
-	simulate(t, func(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
 		const documents = 600
 
 		s := newSite(t, 1, release("1.0.0", noisy(0)))

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -59,12 +58,6 @@ type site struct {
 	*testcluster.Cluster
 
 	t *testing.T
-}
-
-func simulate(t *testing.T, test func(*testing.T)) {
-	t.Helper()
-	t.Parallel()
-	synctest.Test(t, test)
 }
 
 func newSite(t *testing.T, owners int, cfg node.Config) site {

@@ -31,7 +31,8 @@ type line struct {
 func (l *line) carry(size int) {
 	l.mu.Lock()
 	queue := max(time.Until(l.free), 0) + time.Duration(size)*l.perByte
-	l.free, l.delay, l.peak = time.Now().Add(queue), max(l.delay, queue), max(l.peak, l.inFlight.Load())
+	l.free = time.Now().Add(queue)
+	l.delay, l.peak = max(l.delay, queue), max(l.peak, l.inFlight.Load())
 	l.mu.Unlock()
 
 	time.Sleep(queue + l.roundTrip)
@@ -128,7 +129,8 @@ func TestChunksOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var offers bulk.Offers
 
-		l, began, value := &line{roundTrip: far}, time.Now(), bytes.Repeat([]byte("1234567"), 4*bulk.ChunkSize)
+		l, began := &line{roundTrip: far}, time.Now()
+		value := bytes.Repeat([]byte("1234567"), 4*bulk.ChunkSize)
 
 		got, err := bulk.Fetch(l.window(t, 1), offers.Add(segue.NodeID{1}, value), func(_ context.Context, r *bulk.Request) (*bulk.Chunk, error) {
 			l.carry(0)

@@ -273,48 +273,50 @@ func (r *restore) step(ctx context.Context, addr segue.Address, action operator.
 	return nil
 }
 
-// release commits the restore and starts all processes.
-func (r *restore) release(ctx context.Context, progress func(uint64)) error {
+// apply commits or releases a process.
+func (r *restore) apply(ctx context.Context, addr segue.Address, action operator.RestoreAction) error {
+	err := retry(ctx, func(ctx context.Context) error { return r.step(ctx, addr, action, operator.Saved{}) })
+	// The process is not staged: it has been released already, or was created after the restore.
+	if action == operator.Release && errors.Is(err, segue.ErrNotFound) {
+		return nil
+	}
+
+	return err
+}
+
+// releaseOthers starts all processes but the anchor.
+func (r *restore) releaseOthers(ctx context.Context, progress func(uint64)) error {
 	var released uint64
 
-	apply := func(ctx context.Context, addr segue.Address, action operator.RestoreAction) error {
-		err := retry(ctx, func(ctx context.Context) error { return r.step(ctx, addr, action, operator.Saved{}) })
-		// The process is not staged: it has been released already, or was created after the restore.
-		if action == operator.Release && errors.Is(err, segue.ErrNotFound) {
-			return nil
-		}
+	w := r.svc.window(ctx)
+	defer w.Stop()
 
-		return err
-	}
+	for list, err := range r.svc.lists(ctx, nil) {
+		for i := 0; i < len(list) && err == nil; i++ {
+			released++
 
-	releaseOthers := func(ctx context.Context) error {
-		w := r.svc.window(ctx)
-		defer w.Stop()
-
-		for list, err := range r.svc.lists(ctx, nil) {
-			for i := 0; i < len(list) && err == nil; i++ {
-				released++
-
-				progress(released)
-				if addr := list[i]; addr != r.anchor {
-					err = w.Go(0, func(ctx context.Context) error { return apply(ctx, addr, operator.Release) })
-				}
-			}
-
-			if err != nil {
-				return err
+			progress(released)
+			if addr := list[i]; addr != r.anchor {
+				err = w.Go(0, func(ctx context.Context) error { return r.apply(ctx, addr, operator.Release) })
 			}
 		}
 
-		return w.Wait()
+		if err != nil {
+			return err
+		}
 	}
 
+	return w.Wait()
+}
+
+// release commits the restore and starts all processes.
+func (r *restore) release(ctx context.Context, progress func(uint64)) error {
 	progress(0)
 
 	for _, phase := range []func(context.Context) error{
-		func(ctx context.Context) error { return apply(ctx, r.anchor, operator.Commit) },
-		releaseOthers,
-		func(ctx context.Context) error { return apply(ctx, r.anchor, operator.Release) },
+		func(ctx context.Context) error { return r.apply(ctx, r.anchor, operator.Commit) },
+		func(ctx context.Context) error { return r.releaseOthers(ctx, progress) },
+		func(ctx context.Context) error { return r.apply(ctx, r.anchor, operator.Release) },
 	} {
 		if err := r.svc.settle(ctx); err != nil {
 			return err

@@ -115,7 +115,7 @@ func (x *rehearser) over() bool {
 	length := x.length
 
 	if least, _ := x.window.RoundTrip(); x.svc.waiting.Load() == 0 {
-		length *= 1 + min(least/stretchPer, maxStretch)
+		length *= time.Duration(1 + min(int(least/stretchPer), maxStretch))
 	}
 
 	return time.Since(x.began) >= length || len(x.busy) > maxBusy-maxBatch

@@ -184,7 +184,8 @@ func (x *rehearsal) ask(ctx context.Context, moves []ownership.Move, after strin
 	}
 
 	if a.Further < 0 || a.Further > len(q.Further) {
-		return nil, fmt.Errorf("%s began %d of %d further shards: %w", x.svc.Peers.NameOf(w.from), a.Further, len(q.Further), segue.ErrInternal)
+		return nil, fmt.Errorf("%s began %d of %d further shards: %w",
+			x.svc.Peers.NameOf(w.from), a.Further, len(q.Further), segue.ErrInternal)
 	}
 
 	targets := map[segue.ShardID]segue.NodeID{}
