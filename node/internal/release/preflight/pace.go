@@ -4,7 +4,7 @@ import "time"
 
 const (
 	tripTolerance = 250 * time.Microsecond // tolerance above twice the shortest round trip
-	maxTripDelay  = 10 * time.Millisecond  // replaces the second of those round trips over a distance
+	maxTripDelay  = 2 * time.Millisecond   // replaces the second of those round trips over a distance
 	shortRest     = 2                      // rest as a multiple of the preceding work
 	longRest      = 8                      // replaces shortRest while a machine or the network is busy
 	maxRest       = 500 * time.Millisecond
