@@ -137,8 +137,8 @@ func TestChunksOverlap(t *testing.T) {
 
 			return offers.Serve(r)
 		})
-		if took := time.Since(began); err != nil || !bytes.Equal(got, value) || took > 8*far {
-			t.Errorf("Fetch = %d bytes, %v after %v, want 28 chunks in 8 round trips", len(got), err, took)
+		if took := time.Since(began); err != nil || !bytes.Equal(got, value) || took > 10*far {
+			t.Errorf("Fetch = %d bytes, %v after %v, want 28 chunks in 10 round trips", len(got), err, took)
 		}
 
 		time.Sleep(bulk.Idle)

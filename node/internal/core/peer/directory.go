@@ -168,3 +168,16 @@ func (pc *Client) Knows(id segue.NodeID) bool {
 
 	return ok
 }
+
+// Hosts returns the nodes that may run processes now.
+func (pc *Client) Hosts() (list []segue.NodeID) {
+	pc.Cluster.Table(func(t *ownership.Table) {
+		for id, m := range t.Members {
+			if m.Hosting && !m.Fenced && !m.Suspended {
+				list = append(list, id)
+			}
+		}
+	})
+
+	return list
+}

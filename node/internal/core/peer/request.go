@@ -78,8 +78,8 @@ func All[Q, A any](ctx context.Context, list []Q, ask func(ctx context.Context, 
 // opPing has no method, so every version of Segue answers it at once with [segue.ErrUnsupported].
 const opPing = Op[struct{}, struct{}](0)
 
-// Ping makes an empty round trip to all the nodes at once.
-func (pc *Client) Ping(ctx context.Context, nodes ...segue.NodeID) error {
+// ping makes an empty round trip to all the nodes at once.
+func (pc *Client) ping(ctx context.Context, nodes ...segue.NodeID) error {
 	_, err := All(ctx, nodes, func(ctx context.Context, _ int, node segue.NodeID) (none struct{}, _ error) {
 		if _, err := opPing.Ask(ctx, pc, node, &none); !errors.Is(err, segue.ErrUnsupported) {
 			return none, err
@@ -91,9 +91,31 @@ func (pc *Client) Ping(ctx context.Context, nodes ...segue.NodeID) error {
 	return err
 }
 
+// Lanes returns how many requests to the hosts should overlap to make up for their distance: one, and one more for each
+// 2 ms of the longest round trip, up to most.
+func (pc *Client) Lanes(ctx context.Context, most int) int {
+	const (
+		lanePer = 2 * time.Millisecond
+		pings   = 3 // the fastest counts
+	)
+
+	trip := time.Duration(most-1) * lanePer
+
+	ctx, cancel := context.WithTimeout(ctx, trip)
+	defer cancel()
+
+	for range pings {
+		if began := time.Now(); ctx.Err() == nil && pc.ping(ctx, pc.Hosts()...) == nil {
+			trip = min(trip, time.Since(began))
+		}
+	}
+
+	return 1 + int(trip/lanePer)
+}
+
 // Window returns a window for operations that wait for the nodes. The caller must stop it.
 func (pc *Client) Window(ctx context.Context, width int, nodes ...segue.NodeID) *bulk.Window {
-	ping := func(ctx context.Context) error { return pc.Ping(ctx, nodes...) }
+	ping := func(ctx context.Context) error { return pc.ping(ctx, nodes...) }
 
 	return bulk.NewWindow(ctx, bulk.Link{Ping: ping, InFlight: &pc.inFlight}, width)
 }

@@ -29,6 +29,7 @@ type run struct {
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
 
+	distant   bool     // set before the first round
 	unbatched sync.Map // the owners that refuse [Request].Save, by node ID
 
 	mu     sync.Mutex // guards shards

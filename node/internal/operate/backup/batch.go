@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
@@ -20,6 +21,8 @@ const (
 	saveProcesses = 256
 	saveBytes     = 128 << 10
 	saveTime      = time.Second
+	// After each copy, an owner leaves twice the time that it took to calls, up to this limit.
+	saveRest = 5 * time.Millisecond
 )
 
 // A round is a run of shards that are copied together, so that one request serves several shards of an owner.
@@ -32,10 +35,12 @@ type round struct {
 	lanes int
 }
 
-// copyShards copies the listed processes of all shards.
+// copyShards copies the listed processes of all shards. Between neighbors, a round has one shard and a request one
+// process, which delays calls less.
 func (r *run) copyShards() error {
 	var shard segue.ShardID
 
+	r.distant = r.svc.Peers.Lanes(r.ctx, parallel) > 1
 	next := &round{byOwner: map[segue.NodeID][]segue.Address{}}
 
 	for list, err := range r.svc.lists(r.ctx, &r.losses) {
@@ -53,7 +58,7 @@ func (r *run) copyShards() error {
 		next.lanes = max(next.lanes, min(len(list), parallel), 1)
 		shard++
 
-		if next.processes >= roundProcesses || int(shard) == len(r.shards) {
+		if !r.distant || next.processes >= roundProcesses || int(shard) == len(r.shards) {
 			if err := r.copyRound(next); err != nil {
 				return err
 			}
@@ -101,6 +106,7 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 	var saved []operator.BackupReply
 
 	_, single := r.unbatched.Load(owner)
+	single = single || !r.distant
 
 	for i, addr := range batch {
 		if len(saved) == 0 && !single {
@@ -137,6 +143,8 @@ func (s *Service) serveSave(ctx context.Context, processes []string) (saved []op
 			break
 		}
 
+		asked := time.Now()
+
 		a, err := s.query(ctx, addr, &operator.BackupQuery{})
 		if err != nil {
 			break
@@ -146,6 +154,8 @@ func (s *Service) serveSave(ctx context.Context, processes []string) (saved []op
 		if a.Saved.Offer != nil || size >= saveBytes || time.Since(began) >= saveTime {
 			break
 		}
+
+		clock.Pause(ctx, min(2*time.Since(asked), saveRest))
 	}
 
 	return saved

@@ -73,7 +73,7 @@ func (c *cut) maintain(ctx context.Context, stop <-chan struct{}) error {
 		default:
 		}
 
-		if time.Since(last) < renewEvery && !slices.ContainsFunc(c.svc.hosts(), c.urgent) {
+		if time.Since(last) < renewEvery && !slices.ContainsFunc(c.svc.Peers.Hosts(), c.urgent) {
 			continue
 		}
 
@@ -99,7 +99,7 @@ func (c *cut) urgent(node segue.NodeID) bool {
 // renew asks every node once to raise or extend its barrier. It returns the error of a node that has not answered
 // as missing, and an error that must end the backup as fatal.
 func (c *cut) renew(ctx context.Context) (missing, fatal error) {
-	hosts, sent := c.svc.hosts(), time.Now()
+	hosts, sent := c.svc.Peers.Hosts(), time.Now()
 
 	for node := range c.nodes {
 		if !slices.Contains(hosts, node) {
@@ -195,7 +195,7 @@ func (c *cut) awaitSettled(ctx context.Context, addr segue.Address) error {
 
 // lower ends the barriers. The barrier of an unreachable node expires after [HoldLease].
 func (c *cut) lower(ctx context.Context) {
-	_, _ = peer.All(context.WithoutCancel(ctx), c.svc.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+	_, _ = peer.All(context.WithoutCancel(ctx), c.svc.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 		return c.ask(ctx, node, true)
 	})
 }

@@ -14,7 +14,7 @@ import (
 // pageBytes is the size of the addresses in one [ListResponse].
 const pageBytes = 256 << 10
 
-// listsAtOnce is the number of shards whose first page is requested or held at a time.
+// listsAtOnce limits the shards whose first page is requested or held at a time.
 const listsAtOnce = 32
 
 // A ListRequest asks an owner for the next addresses of a shard. It is part of the wire format.
@@ -67,7 +67,7 @@ func (s *Service) lists(ctx context.Context, lost *losses) iter.Seq2[[]segue.Add
 	return func(yield func([]segue.Address, error) bool) {
 		var shard segue.ShardID
 
-		for page, err := range bulk.Ahead(ctx, int(s.Cluster.Shards()), listsAtOnce, firstPage) {
+		for page, err := range bulk.Ahead(ctx, int(s.Cluster.Shards()), s.Peers.Lanes(ctx, listsAtOnce), firstPage) {
 			var list []segue.Address
 			if err == nil {
 				list, err = s.list(ctx, request(shard), page)

@@ -59,7 +59,7 @@ func (s *Service) settledLosses(ctx context.Context) (losses, error) {
 		return shard, err
 	}
 
-	for shard, err := range bulk.Ahead(ctx, int(s.Cluster.Shards()), listsAtOnce, reach) {
+	for shard, err := range bulk.Ahead(ctx, int(s.Cluster.Shards()), s.Peers.Lanes(ctx, listsAtOnce), reach) {
 		if err != nil && !errors.Is(err, segue.ErrProcessLost) {
 			return losses{}, fmt.Errorf("failed to reach the owner of shard %d: %w", shard, err)
 		}
@@ -102,7 +102,7 @@ func (s *Service) noLossSince(ctx context.Context, before losses) error {
 // requireRecovery returns an error if any node is too old to back up or restore a cluster that has losses.
 func (s *Service) requireRecovery(ctx context.Context, what string) error {
 	return retry(ctx, func(ctx context.Context) error {
-		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+		_, err := peer.All(ctx, s.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 			a, err := ask(ctx, s.Peers, node, &Request{Recovers: true})
 			if errors.Is(err, segue.ErrBadRequest) {
 				err = fmt.Errorf("node %s runs a version of Segue that cannot %s; upgrade or stop it first: %w",

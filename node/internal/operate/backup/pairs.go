@@ -97,7 +97,7 @@ func (t *taken) link(name string, receiver *taken, self bool) {
 // [operator.Rewind]. It returns "" if a node's version of Segue does not support that.
 func (s *Service) rewindSalt(ctx context.Context) (string, error) {
 	err := retry(ctx, func(ctx context.Context) error {
-		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+		_, err := peer.All(ctx, s.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 			return ask(ctx, s.Peers, node, &Request{Rewinds: true})
 		})
 

@@ -172,23 +172,10 @@ func (s *Service) query(ctx context.Context, addr segue.Address, query *operator
 	return operator.DecodeReply[operator.BackupReply](q.Outcome.Reply.Body)
 }
 
-// hosts returns the nodes that may run processes now.
-func (s *Service) hosts() (list []segue.NodeID) {
-	s.Cluster.Table(func(t *ownership.Table) {
-		for id, m := range t.Members {
-			if m.Hosting && !m.Fenced && !m.Suspended {
-				list = append(list, id)
-			}
-		}
-	})
-
-	return list
-}
-
 // flush returns when every node that has a store has stored all acknowledged turns.
 func (s *Service) flush(ctx context.Context) error {
 	return retry(ctx, func(ctx context.Context) error {
-		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+		_, err := peer.All(ctx, s.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 			return ask(ctx, s.Peers, node, &Request{Flush: true})
 		})
 
@@ -233,7 +220,7 @@ func temporary(err error) bool {
 
 // window returns a window for the steps of a restore. The caller must stop it.
 func (s *Service) window(ctx context.Context) *bulk.Window {
-	return s.Peers.Window(ctx, parallel, s.hosts()...)
+	return s.Peers.Window(ctx, parallel, s.Peers.Hosts()...)
 }
 
 // startRecord starts f for a saved process, and waits until there is room to read another one of that size.

@@ -23,10 +23,7 @@ import (
 const (
 	sliceTime    = time.Second // how long an owner works before it reports its progress
 	retryTimeout = time.Minute // how long a shard is retried without progress
-
-	// A rewrite works on one more shard at a time for each lanePer of the round trip to the owners, up to maxLanes.
-	lanePer  = 4 * time.Millisecond
-	maxLanes = 16
+	maxLanes     = 16          // shards that share the rate over a distance
 )
 
 // The bodies of [OpRewrite]. They are part of the wire format.
@@ -79,7 +76,7 @@ func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress 
 	}
 
 	rate := cmp.Or(r.Rate, admin.DefaultRewriteRate)
-	lanes := min(s.lanes(ctx), batchSize(rate), sum.Shards)
+	lanes := min(s.Peers.Lanes(ctx, maxLanes), batchSize(rate), sum.Shards)
 
 	shards, ctx := errgroup.WithContext(ctx)
 	shards.SetLimit(lanes)
@@ -93,27 +90,6 @@ func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress 
 	err := shards.Wait()
 
 	return sum, err
-}
-
-// lanes returns how many shards should share the rate, so that round trips to owners and mirrors overlap.
-func (s *Service) lanes(ctx context.Context) int {
-	ctx, cancel := context.WithTimeout(ctx, maxLanes*lanePer)
-	defer cancel()
-
-	var owners []segue.NodeID
-
-	s.Cluster.Table(func(t *ownership.Table) {
-		for id, m := range t.Members {
-			if m.Hosting && !m.Fenced {
-				owners = append(owners, id)
-			}
-		}
-	})
-
-	began := time.Now()
-	_ = s.Peers.Ping(ctx, owners...) // only its time matters
-
-	return min(1+int(time.Since(began)/lanePer), maxLanes)
 }
 
 // rewriteShard passes each slice of a shard to count.
