@@ -4,12 +4,17 @@ package distance_test
 
 import (
 	"bytes"
+	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
 )
 
+// Documents give each other bytes during the backup, which must neither lose nor duplicate one.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -20,11 +25,25 @@ func TestBackupAndRestore(t *testing.T) {
 		s := newSite(t, 3, release("1.0.0", plain))
 		callEach(s, documents, fill{10})
 
-		s.within(30, "backup", documents, func() (int, error) {
+		var givers sync.WaitGroup
+
+		for i := range documents / 4 {
+			givers.Go(func() {
+				time.Sleep(time.Duration(i+1) * 6 * time.Millisecond)
+
+				if _, err := node.Call[struct{}](t.Context(), s.Node(1).Node, fmt.Sprint("document/", i), give{documents - 1 - i}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+
+		s.within(60, "backup", documents, func() (int, error) {
 			b, err := s.Node(0).Admin().Backup(t.Context(), &file, nil)
 
 			return int(b.Processes), err
 		})
+
+		givers.Wait()
 
 		s = newSite(t, 3, release("1.0.0", plain))
 
@@ -35,8 +54,27 @@ func TestBackupAndRestore(t *testing.T) {
 
 				return int(r.Backup.Processes), err
 			})
+
+			if got := s.totalBytes(documents); got != 10*documents {
+				t.Errorf("the restored documents have %d bytes, want %d", got, 10*documents)
+			}
 		}
 	})
+}
+
+func (s site) totalBytes(documents int) (total int) {
+	s.Advance(3 * time.Second)
+
+	for i := range documents {
+		got, err := node.Call[summary](s.t.Context(), s.Node(0).Node, fmt.Sprint("document/", i), look{})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+
+		total += got.Bytes
+	}
+
+	return total
 }
 
 func TestListingsAndRewrite(t *testing.T) {

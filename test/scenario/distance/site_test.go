@@ -20,6 +20,9 @@ const roundTrip = 60 * time.Millisecond
 type (
 	document struct{ Content []byte }
 	fill     struct{ Bytes int }
+	give     struct{ To int }
+	gift     struct{}
+	look     struct{}
 	notify   struct{}
 	notice   struct{}
 	summary  struct {
@@ -43,11 +46,21 @@ func release(name string, summarize func(*document) summary) node.Config {
 
 			return struct{}{}, nil
 		}),
+		node.On("give", func(t *node.Turn, d *document, m give) (struct{}, error) {
+			d.Content = d.Content[1:]
+
+			return struct{}{}, t.Send(fmt.Sprint("document/", m.To), gift{})
+		}),
+		node.On("gift", func(_ *node.Turn, d *document, _ gift) (struct{}, error) {
+			d.Content = append(d.Content, 0)
+
+			return struct{}{}, nil
+		}),
 		node.On("notify", func(t *node.Turn, _ *document, _ notify) (struct{}, error) {
 			return struct{}{}, t.Send("document/sink", notice{})
 		}),
 		node.On("notice", func(*node.Turn, *document, notice) (struct{}, error) { panic("unwanted") }),
-		node.Query("summarize", func(_ *node.Turn, d *document, _ struct{}) (summary, error) { return summarize(d), nil }))
+		node.Query("summarize", func(_ *node.Turn, d *document, _ look) (summary, error) { return summarize(d), nil }))
 
 	return node.Config{Release: name, Kinds: []node.Kind{kind}, Shards: 256, Logger: slog.New(slog.DiscardHandler)}
 }

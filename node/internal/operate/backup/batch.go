@@ -15,6 +15,8 @@ import (
 )
 
 const (
+	// Hosts are distant from a round trip of 8 ms on. Busy neighbors stay below that.
+	distantLanes = 5
 	// A round takes no further shard once it has this many processes.
 	roundProcesses = 16 << 10
 	// Limits of one request for copies. The last copy may exceed saveBytes and saveTime.
@@ -40,7 +42,7 @@ type round struct {
 func (r *run) copyShards() error {
 	var shard segue.ShardID
 
-	r.distant = r.svc.Peers.Lanes(r.ctx, parallel) > 1
+	r.distant = r.svc.Peers.Lanes(r.ctx, parallel) >= distantLanes
 	next := &round{byOwner: map[segue.NodeID][]segue.Address{}}
 
 	for list, err := range r.svc.lists(r.ctx, &r.losses) {
@@ -76,7 +78,7 @@ func (r *run) copyRound(of *round) error {
 	batches.SetLimit(of.lanes)
 
 	for owner, list := range of.byOwner {
-		for batch := range slices.Chunk(list, min(len(list)/of.lanes+1, saveProcesses)) {
+		for batch := range slices.Chunk(list, min(max(len(list)-1, 0)/of.lanes+1, saveProcesses)) {
 			batches.Go(func() error { return r.copyBatch(owner, batch) })
 		}
 	}

@@ -195,7 +195,8 @@ func (c *cut) awaitSettled(ctx context.Context, addr segue.Address) error {
 
 // lower ends the barriers. The barrier of an unreachable node expires after [HoldLease].
 func (c *cut) lower(ctx context.Context) {
-	_, _ = peer.All(context.WithoutCancel(ctx), c.svc.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+	ctx = context.WithoutCancel(ctx)
+	_, _ = peer.All(ctx, c.svc.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 		return c.ask(ctx, node, true)
 	})
 }
