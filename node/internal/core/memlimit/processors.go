@@ -15,8 +15,8 @@ const (
 	// The pauses between readings of the scheduler, with and without work that waits for a slot.
 	busyPause = 10 * time.Millisecond
 	calmPause = 100 * time.Millisecond
-	// The time constant of [Processors.Delay].
-	delayWindow = 10 * time.Second
+	// The time constant of [Processors.Delay]. It is short, so that one long pause does not look like lasting load.
+	delayWindow = 2 * time.Second
 )
 
 // Processors is the part of the governor that keeps the scheduler's queue short, so that leases and heartbeats always
