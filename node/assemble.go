@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/core/metrics"
 	"github.com/segue-cluster/segue/node/internal/operate"
+	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/release"
 	"github.com/segue-cluster/segue/node/internal/storage"
@@ -133,6 +135,22 @@ func runQueueOf(cfg *Config) func() runqueue.Reading {
 	return nil
 }
 
+// syncOf returns the operation by which a node measures its disk, or nil. As in [runQueueOf], a simulated network must provide it.
+func syncOf(cfg *Config) func(context.Context) error {
+	if cfg.DataDir == "" {
+		return nil
+	}
+
+	switch network := cfg.Network.(type) {
+	case nil:
+		return slowness.SyncIn(cfg.DataDir)
+	case slowness.SimulatedDisk:
+		return network.Sync
+	}
+
+	return nil
+}
+
 // drivesRollouts reports whether a node starts the rollout of its release.
 func (c Config) drivesRollouts() bool { return c.AutoRollout && len(c.Kinds) > 0 }
 
@@ -189,6 +207,7 @@ func (n *Node) operateConfig() *operate.Config {
 		Checkpoint:     n.cfg.Checkpoint,
 		CheckpointDir:  n.cfg.checkpointDir(),
 		Protection:     n.cfg.protection(),
+		Sync:           syncOf(&n.cfg),
 		Trace:          n.trace,
 		Leave:          n.beginLeave,
 		NotifyStopping: n.notifyStopping,

@@ -195,7 +195,7 @@ func tone(word string) string {
 	switch word {
 	case string(admin.Healthy), string(admin.Completed), "ok", "pass", string(admin.HookSucceeded):
 		return "good"
-	case string(admin.Degraded), string(admin.Paused), string(admin.StatusSuspect), string(admin.RolledBack):
+	case string(admin.Degraded), string(admin.Paused), string(admin.StatusSuspect), string(admin.RolledBack), phrase.SlowFlag:
 		return "look"
 	case "no data", string(admin.HookSkipped):
 		return "idle"

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/segue-cluster/segue/internal/base/runqueue"
@@ -19,6 +20,8 @@ const firstEphemeral = 32768
 type Host struct {
 	// RunQueue simulates the scheduler for the nodes that start on this host afterwards. It is optional.
 	RunQueue func() runqueue.Reading
+	// SyncTime is the duration, in nanoseconds, of the syncs by which nodes on this host measure their disks.
+	SyncTime atomic.Int64
 
 	net  *Network
 	addr netip.Addr

@@ -7,7 +7,9 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+	"time"
 
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/runqueue"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
@@ -70,6 +72,13 @@ type link struct {
 
 // RunQueue implements [runqueue.Simulated].
 func (l *link) RunQueue() func() runqueue.Reading { return l.host.RunQueue }
+
+// Sync simulates the sync by which a node measures its disk.
+func (l *link) Sync(ctx context.Context) error {
+	clock.Pause(ctx, time.Duration(l.host.SyncTime.Load()))
+
+	return ctx.Err()
+}
 
 // Listen opens a stream listener.
 func (l *link) Listen(addr string) (net.Listener, error) {

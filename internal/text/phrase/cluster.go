@@ -8,6 +8,9 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
+// SlowFlag is the code of a member's flag that repeats a reason of the status about its processors, disk or network.
+const SlowFlag = "slow"
+
 // Code makes a code of the API readable.
 func Code(code string) string { return strings.ReplaceAll(code, "_", " ") }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/operate/health"
 	"github.com/segue-cluster/segue/node/internal/operate/rewrite"
 	"github.com/segue-cluster/segue/node/internal/operate/shutdown"
+	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/operate/unblock"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -38,6 +39,8 @@ type Config struct {
 	CheckpointDir string
 	// Protection is the part of the node's answer to [api.OpProtection] that follows from its settings.
 	Protection forecast.Protection
+	// Sync syncs the disk of the data directory, to measure it. It is nil if there is none.
+	Sync func(context.Context) error
 
 	// Trace is called once, for the handoff driver.
 	Trace func() handoff.Trace
@@ -98,7 +101,7 @@ func New(cfg *Config, b Below) *Subsystem {
 	monitor.Sources = append(monitor.Sources, unblocker.Source())
 	c.AddLoop(unblocker.Run)
 
-	s.API = newAPI(b, rewriter, unblocker, monitor)
+	s.API = newAPI(b, rewriter, unblocker, monitor, newSlowness(cfg, c))
 	b.Release.Connect(s.API, unblocker.Explain, s.Health.FitForTrial)
 
 	api.OpLeave.HandleFrom(c.Mux, s.serveLeave)
@@ -252,7 +255,16 @@ func newMonitor(cfg *Config, b Below, backups *backup.Service, rewriter *rewrite
 	return monitor
 }
 
-func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, monitor *health.Monitor) *api.Backend {
+func newSlowness(cfg *Config, c *core.Subsystem) *slowness.Monitor {
+	monitor := &slowness.Monitor{Cluster: c.Cluster, Peers: c.Peers, Processors: c.Memory.Processors, Zone: cfg.Zone, Sync: cfg.Sync}
+
+	slowness.OpReading.HandleFrom(c.Mux, monitor.Serve)
+	c.AddLoop(monitor.Run)
+
+	return monitor
+}
+
+func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, monitor *health.Monitor, slow *slowness.Monitor) *api.Backend {
 	c := b.Core
 
 	backend := &api.Backend{
@@ -276,6 +288,7 @@ func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, moni
 		Gates:     b.Release.Gates,
 		Hooks:     b.Release.Hooks,
 		Unblock:   unblocker,
+		Slowness:  slow,
 		Jobs:      c.Jobs,
 		Log:       c.Log,
 		DataDir:   c.DataDir,

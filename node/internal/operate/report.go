@@ -65,6 +65,7 @@ func (s *Subsystem) addGauges() {
 		Lifecycle: c.Lifecycle,
 		Watches:   s.below.Calls.Watches,
 		Plane:     s.Plane,
+		Slowness:  s.API.Slowness,
 		Log:       c.Log,
 		Profile:   s.Profile,
 		Stats:     p.Stats,

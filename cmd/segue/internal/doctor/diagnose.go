@@ -98,14 +98,14 @@ func waitingRollout(s *Survey) []Finding {
 }
 
 // flagged reports each member's [admin.Flag] values: conditions that need attention. It skips fenced members,
-// because [healthReasons] reports any problem with their shards.
+// because [healthReasons] reports any problem with their shards, and likewise slow parts.
 func flagged(s *Survey) []Finding {
 	var list []Finding
 
 	for _, m := range s.members {
 		for _, f := range m.Flags {
 			what := fmt.Sprintf("%s is %s: %s", m.Node, phrase.Code(f.Code), f.Text)
-			if m.Status != admin.StatusFenced && !slices.Contains(s.status.Reasons, what) {
+			if m.Status != admin.StatusFenced && f.Code != phrase.SlowFlag && !slices.Contains(s.status.Reasons, what) {
 				list = append(list, Finding{Grade: wrong, What: what, Next: "segue members"})
 			}
 		}

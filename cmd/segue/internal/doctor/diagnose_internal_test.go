@@ -59,6 +59,10 @@ func TestDiagnose(t *testing.T) {
 			s.status.Reasons = []string{"b is failed"} // must be reported only once
 			s.members[1].Status, s.members[1].Flags = admin.StatusFailed, []admin.Flag{{Code: "unreachable", Text: "dead"}}
 		}},
+		{"syncs take 400ms", "segue drain b", wrong, func(s *Survey) {
+			s.status.Reasons, s.status.Next = []string{"syncs take 400ms"}, []string{"segue drain b"}
+			s.members[1].Flags = []admin.Flag{{Code: "slow", Text: "syncs take 401ms"}}
+		}},
 		{"rollout 7 to 2 needs an operator", "segue rollout resume 7", wrong, func(s *Survey) {
 			rollout(s, admin.Paused)
 			s.status.Releases = append(s.status.Releases, admin.Release{Release: "2", Nodes: 3})

@@ -45,6 +45,7 @@ const (
 	MethodRetained                      // list, read or discard its retained copies
 	MethodProtection                    // report how it protects its state
 	MethodStore                         // report whether it can use its store
+	MethodReading                       // record the sender's measurements, and list the slow parts of the cluster
 
 	endOfMethods
 )

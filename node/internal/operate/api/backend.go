@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/operate/unblock"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
@@ -50,6 +51,7 @@ type Backend struct {
 	Gates     *gates.Evaluator
 	Hooks     *hooks.Service
 	Unblock   *unblock.Service
+	Slowness  *slowness.Monitor
 	Jobs      job.Runner
 	Log       *slog.Logger
 	DataDir   string

@@ -83,6 +83,8 @@ func (b *Backend) Status() admin.Status {
 		worsen(&s, admin.Degraded, "", why)
 	}
 
+	b.reportSlowParts(&s)
+
 	for _, why := range b.Stalls() {
 		worsen(&s, admin.Degraded, "", why)
 	}

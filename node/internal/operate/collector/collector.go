@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
+	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/statescan"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
@@ -32,6 +33,7 @@ type Collector struct {
 	Lifecycle *lifecycle.State
 	Watches   *watch.Service
 	Plane     *dataplane.Plane
+	Slowness  *slowness.Monitor
 	Log       *slog.Logger
 	Packed    func() uint64
 	Profile   func() ownership.Profile
@@ -63,6 +65,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	gauge("segue_cluster_conflict", "1 while a second cluster with the same name and cookie is in contact with this one.",
 		truth(c.Cluster.Conflict() != nil))
 	c.collectDisk(ch)
+	c.collectSlowness(ch)
 	c.collectRestrictions(ch)
 	c.collectWatchers(ch)
 	c.collectFaults(ch)

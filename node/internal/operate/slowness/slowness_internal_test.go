@@ -1,0 +1,109 @@
+package slowness
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/operate/outlier"
+)
+
+func TestWireFormat(t *testing.T) {
+	t.Parallel()
+
+	wiretest.Message(t, "reading", &outlier.Reading{
+		Zone: "a", Delay: &outlier.Spread{Low: 1, High: 2}, Backlogged: true, Sync: &outlier.Spread{Low: 3, High: 4},
+		Trips: []outlier.Trip{{To: segue.NodeID{1}, Time: outlier.Spread{Low: 6, High: 7}, Best: 5}},
+	})
+	wiretest.Message(t, "verdict", &Verdict{Findings: []outlier.Finding{
+		{Part: outlier.Link, Node: segue.NodeID{1}, Peer: segue.NodeID{2}, Time: 4, Usual: 3, Slow: 5, Measured: 6},
+	}})
+}
+
+func TestNeighborsAreFewAndMutual(t *testing.T) {
+	t.Parallel()
+
+	for _, size := range []int{1, 3, 9, 10, 100} {
+		all, of := make([]segue.NodeID, size), map[segue.NodeID][]segue.NodeID{}
+		for i := range all {
+			all[i] = segue.NodeID{byte(i * 37)}
+		}
+
+		for i, id := range all {
+			of[id] = neighbors(id, slices.Concat(all[:i], all[i+1:]))
+		}
+
+		for id, list := range of {
+			oneSided := slices.ContainsFunc(list, func(other segue.NodeID) bool { return !slices.Contains(of[other], id) })
+			if oneSided || len(list) != min(size-1, maxNeighbors) {
+				t.Errorf("of %d nodes, %s has %d neighbors; one-sided: %v", size, id, len(list), oneSided)
+			}
+		}
+	}
+}
+
+func TestProbeKeepsOnlyCurrentSamples(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var (
+			p     probe
+			group sync.WaitGroup
+		)
+		defer group.Wait()
+
+		// run reports whether the operation ever counted as slow.
+		run := func(took time.Duration, err error) (slow bool) {
+			for range 2 * window {
+				p.start(&group, func() error {
+					time.Sleep(took)
+
+					return err
+				})
+				time.Sleep(interval)
+				p.collect()
+
+				s := spreadOf(p.samples)
+				slow = slow || (s != nil && s.Low > time.Second)
+			}
+
+			return slow
+		}
+
+		if run(time.Millisecond, nil) || run(exchangeTimeout, os.ErrDeadlineExceeded) || run(time.Millisecond, nil) {
+			t.Error("an unreachable peer counts as slow")
+		}
+
+		if p.collect(); spreadOf(p.samples) != nil {
+			t.Error("samples outlast the measurement")
+		}
+
+		if run(time.Millisecond, nil) || !run(time.Hour, nil) {
+			t.Error("an operation that hangs does not count as slow")
+		}
+	})
+}
+
+func TestSyncWritesOneByteAndCreatesNoDirectory(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	if err := errors.Join(SyncIn(dir)(t.Context()), SyncIn(dir)(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+
+	if content, err := os.ReadFile(filepath.Join(dir, syncFile)); len(content) != 1 {
+		t.Errorf("the file has %d bytes: %v", len(content), err)
+	}
+
+	if err := SyncIn(filepath.Join(dir, "removed"))(t.Context()); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("in a removed directory: %v", err)
+	}
+}
