@@ -75,6 +75,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches some nodes only through a relay."
           action: "segue members on that node lists them; check the network between their data ports"
+      - alert: SeguePartSlow
+        expr: segue_slow{part!="disks"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.part }} of {{ $labels.instance }}{{ with $labels.peer }} to {{ . }}{{ end }} is far slower than those of its peers."
+          action: "segue doctor gives the times and the remedy, such as segue drain; see docs/runbooks/cluster.md#a-node-disk-or-link-is-slow"
+      - alert: SegueDisksSlow
+        expr: max by (job) (segue_slow{part="disks"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Most disks sync slowly, which delays durable writes, failovers and deploys.
+          action: "Give the volumes more IOPS; see docs/runbooks/cluster.md#a-node-disk-or-link-is-slow"
       - alert: SegueHandoffsAborted
         expr: sum(increase(segue_shard_handoffs_total{result="aborted"}[10m])) > 20
         labels: {severity: warning}
