@@ -120,7 +120,8 @@ func TestStarvedNodeIsNotBlamedOnItsNetwork(t *testing.T) {
 
 		s := open(t, setup{flags: guideFlags, machines: "abc"})
 		cfg := s.configs[s.Node(0)]
-		cfg.Name, cfg.DataDir, cfg.Expect = "starved", t.TempDir(), 0
+		cfg.Name, cfg.DataDir = "starved", t.TempDir()
+		cfg.Expect = 0
 		s.Host(cfg.Name).RunQueue = func() runqueue.Reading { return runqueue.Reading{Procs: 1, Delay: time.Duration(delay.Load())} }
 
 		n := s.launch(cfg)
@@ -144,9 +145,10 @@ func TestNodesThatDoNotMeasureASlowPeerNameItToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, setup{flags: guideFlags, machines: "abc"})
 
-		for _, machine := range strings.Split("defghijkl", "") {
+		for machine := range strings.SplitSeq("defghijkl", "") {
 			cfg := s.configs[s.Node(0)]
-			cfg.Name, cfg.DataDir, cfg.Expect = machine, t.TempDir(), 0
+			cfg.Name, cfg.DataDir = machine, t.TempDir()
+			cfg.Expect = 0
 			s.WaitReady(s.launch(cfg))
 		}
 

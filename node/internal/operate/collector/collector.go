@@ -54,7 +54,8 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	gauge("segue_node_info", "Always 1; the labels identify the node.", 1,
 		"node", c.Name.String(), "app", c.Name.App, "release", c.Name.Release)
 	gauge("segue_unencodable_processes", "Processes on this node whose state cannot be encoded.", float64(c.Checker.Summary().Count))
-	counter("segue_memory_refusals_total", "Turns, processes, followers and replies refused for lack of memory.", float64(c.Memory.Refusals()))
+	counter("segue_memory_refusals_total", "Turns, processes, followers and replies refused for lack of memory.",
+		float64(c.Memory.Refusals()))
 	counter("segue_idle_packings_total", "Times that the state of an idle process was encoded to save memory.", float64(c.Packed()))
 	gauge("segue_draining", "1 while this node is draining.", truth(c.Lifecycle.Draining.Load()))
 

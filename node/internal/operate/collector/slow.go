@@ -41,6 +41,7 @@ func (c *Collector) collectSlowness(ch chan<- prometheus.Metric) {
 	}
 
 	for k := range slow {
-		gauge("segue_slow", "1 while the status calls a part of this node, or most disks, slow; else absent.", 1, "part", k[0], "peer", k[1])
+		gauge("segue_slow", "1 while the status calls a part of this node, or most disks, slow; else absent.", 1,
+			"part", k[0], "peer", k[1])
 	}
 }

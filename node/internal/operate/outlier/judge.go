@@ -10,12 +10,9 @@ import (
 )
 
 const (
-	// ratio is how many times slower than the others a part must be.
-	ratio = 4
-	// movingFactor raises the floors while shards move, which loads only some of the nodes.
-	movingFactor = 3
-	// maxPerPart limits the findings about each [Part].
-	maxPerPart = 5
+	ratio        = 4 // how many times slower than the others a part must be
+	movingFactor = 3 // raises the floors while shards move, which loads only some of the nodes
+	maxPerPart   = 5 // limits the findings about each [Part]
 )
 
 // The floors. Shorter times are never slow.

@@ -11,13 +11,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/operate/outlier"
 )
 
-const (
-	// maxNeighbors keeps the requests and the metrics of a cluster linear in its size.
-	maxNeighbors = 8
-	// exchangeTimeout limits a round trip, and the life of the reading and the findings that it carries. It is too short for the
-	// samples of one unanswered request to make a link slow.
-	exchangeTimeout = interval * window / 2
-)
+// maxNeighbors keeps the requests and the metrics of a cluster linear in its size.
+const maxNeighbors = 8
+
+// exchangeTimeout limits a round trip, and the life of the reading and the findings that it carries. It is too short for the
+// samples of one unanswered request to make a link slow.
+const exchangeTimeout = interval * window / 2
 
 // A Verdict answers a reading. It is part of the wire format.
 type Verdict struct {

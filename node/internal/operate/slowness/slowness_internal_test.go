@@ -81,7 +81,9 @@ func TestProbeKeepsOnlyCurrentSamples(t *testing.T) {
 			t.Error("an unreachable peer counts as slow")
 		}
 
-		if p.collect(); spreadOf(p.samples) != nil {
+		p.collect()
+
+		if spreadOf(p.samples) != nil {
 			t.Error("samples outlast the measurement")
 		}
 
