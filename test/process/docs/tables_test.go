@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 const diagnostics = "docs/reference/diagnostics.md"
@@ -80,6 +81,8 @@ func TestStatesOfMembersAreDocumented(t *testing.T) {
 	for state := range matches(`return "(\w+)"`, section(t, "cluster/membership/view.go", "func (m *Member) State() string {")) {
 		there[state] = true
 	}
+
+	there[phrase.SlowFlag] = true
 
 	same(t, "states of members", firstCells(section(t, diagnostics, "## Member states")), there)
 }
