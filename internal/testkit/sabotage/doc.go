@@ -3,7 +3,7 @@
 // every check is in force and the functions cost nothing.
 //
 // A program built without the tag has no way to enable these faults. It still contains [Breakpoint], with which
-// tests pause a node, but code outside this module cannot name that type.
+// tests pause a node, and [SlowWrites], but code outside this module cannot name either.
 package sabotage
 
 // A Guard identifies a safety check.
