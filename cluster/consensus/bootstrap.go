@@ -18,7 +18,7 @@ import (
 func (r *Raft) Bootstrap(ctx context.Context, ids []segue.NodeID) error {
 	c, err := r.founders(ids)
 	if err == nil {
-		ctx, cancel := withDefaultWait(ctx)
+		ctx, cancel := r.withDefaultWait(ctx)
 		defer cancel()
 
 		err = r.exclusively(ctx, func() error { return r.bootstrap(ctx, c) })

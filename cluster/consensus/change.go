@@ -52,7 +52,7 @@ type request func(node *raft.Raft, prev uint64, enqueue time.Duration) raft.Inde
 func (r *Raft) change(ctx context.Context, what string, id segue.NodeID,
 	decide func(role role, voters int) (request, error),
 ) error {
-	ctx, cancel := withDefaultWait(ctx)
+	ctx, cancel := r.withDefaultWait(ctx)
 	defer cancel()
 
 	err := r.exclusively(ctx, func() error {

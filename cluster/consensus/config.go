@@ -115,6 +115,13 @@ type Config struct {
 	// HoldsState reports whether the end of this process could lose state. While it does, a running node waits for
 	// a stalled disk beyond [LongStallLimit]. It must not block. Optional.
 	HoldsState func() bool
+
+	// DiskAllowance returns the time that slow disks may currently add to a commit. It must not block. Default: none.
+	DiskAllowance func() time.Duration
+
+	// ProbeDisk returns the result of [Store.Probe] on another voter. A leader that waits for its disk calls it to find
+	// a faster successor. It must respect ctx. By default, all other disks count as fast.
+	ProbeDisk func(ctx context.Context, id segue.NodeID) (time.Duration, error)
 }
 
 // Validate reports all problems of c, joined with [errors.Join].
@@ -166,6 +173,14 @@ func (c Config) withDefaults() Config {
 	defaultTo(&c.Compaction.Entries, DefaultSnapshotEntries)
 	defaultTo(&c.Compaction.Interval, DefaultSnapshotInterval)
 	defaultTo(&c.Compaction.Trailing, DefaultTrailingEntries)
+
+	if c.DiskAllowance == nil {
+		c.DiskAllowance = func() time.Duration { return 0 }
+	}
+
+	if c.ProbeDisk == nil {
+		c.ProbeDisk = func(context.Context, segue.NodeID) (time.Duration, error) { return 0, nil }
+	}
 
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // The bbolt buckets. Their names are part of the file format: do not change them.
@@ -38,6 +40,10 @@ type disk struct {
 	db   *bbolt.DB
 	room room
 
+	deferred deferred
+	voted    changeSignal // signals that this node has voted for itself
+	timing   writeTiming
+
 	// allocate preallocates a byte range of a file. Tests replace it.
 	allocate func(f *os.File, from, to int64) error
 
@@ -56,7 +62,7 @@ type disk struct {
 }
 
 func openDisk(path string, logger *slog.Logger) (*disk, error) {
-	d := &disk{allocate: allocate, writer: make(chan struct{}, 1)}
+	d := &disk{allocate: allocate, writer: make(chan struct{}, 1), deferred: deferred{values: map[string][]byte{}}}
 	d.watchdog = newWatchdog(path, logger, func() bool { return d.node.Load() != nil })
 
 	opts := options()
@@ -135,6 +141,10 @@ func (d *disk) commit(what string, spare int64, fn func(tx *bbolt.Tx) error) (id
 	d.writer <- struct{}{}
 	defer func() { <-d.writer }()
 
+	defer d.measure(time.Now())
+
+	sabotage.Write(d.path)
+
 	// Avoid db.Update: after a panic it rolls back, which rereads the file on a goroutine whose panics cannot be
 	// recovered.
 	tx, err := d.db.Begin(true)
@@ -148,7 +158,8 @@ func (d *disk) commit(what string, spare int64, fn func(tx *bbolt.Tx) error) (id
 
 	id = tx.ID()
 
-	if err := fn(tx); err != nil {
+	carried := d.deferred.all()
+	if err := errors.Join(putStable(tx, carried), fn(tx)); err != nil {
 		return id, errors.Join(err, tx.Rollback())
 	}
 
@@ -167,6 +178,8 @@ func (d *disk) commit(what string, spare int64, fn func(tx *bbolt.Tx) error) (id
 	if err != nil {
 		return id, fmt.Errorf("%s: %w: %w", d.path, ErrDisk, err)
 	}
+
+	d.deferred.written(carried)
 
 	return id, nil
 }

@@ -36,8 +36,8 @@
 // error. The program should exit with a distinct code for each; the cluster continues without
 // it. A stall is not fatal while Config.HoldsState returns true.
 //
-// A leader that waits for its disk for more than a second stops sending heartbeats, so that
-// another voter is elected, provided that the others have a quorum.
+// A leader that waits for its disk for a second makes another voter start an election, provided that a
+// quorum of the others has disks that are four times as fast. Otherwise it keeps leading.
 //
 // A full disk is not a failure. The log has preallocated space and rejects entries when that
 // is exhausted. The node then gives up leadership, and catches up when space is available.
@@ -54,6 +54,9 @@
 //   - A send error is withheld until the follower is reachable again, which is probed every
 //     200 ms. The library would back off for up to 10 s.
 //   - One RPC is in flight at a time. Pipelining can wedge a follower after a storage error.
+//   - A new term is written with the next vote or entry, and a candidate writes its vote while it asks for the others.
+//     An election lasts for as long as those writes do.
+//   - A leader or candidate handles another leader's heartbeat on Raft's main loop.
 //   - ShutdownOnRemove is off, because a removed leader must keep answering.
 //
 // # Guarantees

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -39,4 +40,28 @@ func elect(node *raft.Raft) error {
 	}
 
 	return nil
+}
+
+// restartElectionTimer restarts a candidate's timeout, and sets it and that of leadership transfers to the configured value
+// plus extra. Raft restarts the timer only if [elect] wakes it and the value has changed, so each call adds another few nanoseconds.
+func (r *Raft) restartElectionTimer(extra time.Duration) {
+	node := r.current()
+	if node == nil {
+		return
+	}
+
+	r.retiming.Lock()
+	defer r.retiming.Unlock()
+
+	timeouts := node.ReloadableConfig()
+	timeouts.ElectionTimeout = r.cfg.Timing.Election + extra + (timeouts.ElectionTimeout-r.cfg.Timing.Election+2)%time.Microsecond
+
+	err := node.ReloadConfig(timeouts)
+	if err == nil && node.State() == raft.Candidate {
+		err = elect(node)
+	}
+
+	if err != nil {
+		r.cfg.Logger.Warn("failed to change the election timeout", "error", err)
+	}
 }

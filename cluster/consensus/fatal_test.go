@@ -92,7 +92,7 @@ func TestStall(t *testing.T) {
 
 		go func() { done <- consensus.RaftView(s).StoreLogs(entries(401, 401)) }()
 
-		time.Sleep(consensus.StallLimit - time.Millisecond)
+		time.Sleep(consensus.LongStallLimit - time.Millisecond)
 		synctest.Wait()
 
 		if n := f.calls.Load(); n != 0 {

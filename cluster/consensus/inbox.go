@@ -35,7 +35,7 @@ func (r *Raft) forward(node *raft.Raft, log *resettableLog, requests <-chan raft
 			return
 		}
 
-		out := to.deliver(rpc)
+		out := r.deliverShielded(to, rpc)
 		if errors.Is(out.Error, raft.ErrRaftShutdown) {
 			return // without a response, because Raft may still be reading from the connection
 		}

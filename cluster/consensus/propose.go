@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// DefaultWait is the deadline of a call whose ctx has none.
+// DefaultWait is the deadline of a call whose ctx has none. [Config].DiskAllowance is added to it.
 const DefaultWait = 10 * time.Second
 
 // applied is the result of a successful proposal.
@@ -98,7 +98,7 @@ func (r *Raft) Settled() (term uint64, ok bool) {
 func call[T any](ctx context.Context, r *Raft, fn func(node *raft.Raft, enqueue time.Duration) (T, error)) (T, error) {
 	var zero T
 
-	ctx, cancel := withDefaultWait(ctx)
+	ctx, cancel := r.withDefaultWait(ctx)
 	defer cancel()
 
 	if ctx.Err() != nil {
@@ -110,14 +110,14 @@ func call[T any](ctx context.Context, r *Raft, fn func(node *raft.Raft, enqueue 
 		return zero, err
 	}
 
-	if node.State() != raft.Leader {
+	if !r.IsLeader() {
 		r.leave()
 
 		return zero, notLeader(node)
 	}
 
 	deadline, _ := ctx.Deadline()
-	enqueue := min(max(time.Until(deadline), time.Millisecond), DefaultWait)
+	enqueue := min(max(time.Until(deadline), time.Millisecond), DefaultWait+r.cfg.DiskAllowance())
 
 	return wait(ctx, r, func() (T, error) {
 		v, err := fn(node, enqueue)
@@ -155,12 +155,12 @@ func wait[T any](ctx context.Context, r *Raft, fn func() (T, error)) (T, error) 
 	}
 }
 
-func withDefaultWait(ctx context.Context) (context.Context, context.CancelFunc) {
+func (r *Raft) withDefaultWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return context.WithCancel(ctx)
 	}
 
-	return context.WithTimeout(ctx, DefaultWait)
+	return context.WithTimeout(ctx, DefaultWait+r.cfg.DiskAllowance())
 }
 
 // enter registers a pending call, which Run waits for until leave is called. It fails if the node is not running

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -22,8 +23,10 @@ type Raft struct {
 	away  sync.Map // keys are the followers that this leader cannot reach
 	newer atomic.Pointer[termLeader]
 
-	handover   atomic.Pointer[handover] // the latest leadership transfer
-	campaigned atomic.Uint64            // the latest term that [Raft.Campaign] tried to end
+	handover   atomic.Pointer[handover]  // the latest leadership transfer
+	campaigned atomic.Uint64             // the latest term that [Raft.Campaign] tried to end
+	shielded   atomic.Pointer[time.Time] // see [Raft.shieldElection]
+	retiming   sync.Mutex                // serializes changes of Raft's timeouts
 
 	// inbox carries requests to raft: those of peers, and the snapshot of a recovery.
 	inbox chan raft.RPC
@@ -127,28 +130,41 @@ func (r *Raft) Leader() (segue.NodeID, bool) {
 	return id, true
 }
 
-// heard records the sender of a heartbeat from a newer term. Raft persists the term before it follows the new
-// leader, but even with a stalled disk this node must know where to renew its lease.
-func (r *Raft) heard(a *raft.AppendEntriesRequest) {
-	if n := r.newer.Load(); n != nil && n.term >= a.Term {
-		return
+// depose handles a heartbeat that ends this node's leadership or candidacy, and reports whether rpc is one.
+//
+// Raft would change the term concurrently with its main loop, which could then append an entry, or count a late vote, in
+// the other leader's term. The heartbeat is therefore passed to that loop. The loop may be waiting for the disk, so depose
+// also records the new leader: this node must know where to renew its lease.
+func (r *Raft) depose(rpc raft.RPC) bool {
+	node := r.current()
+
+	a, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if !ok || node == nil || node.State() == raft.Follower || a.Term < node.CurrentTerm() {
+		return false
 	}
 
 	leader, err := segue.ParseNodeID(string(a.ID))
-	if node := r.current(); err != nil || node == nil || a.Term <= node.CurrentTerm() {
-		return
+	if n := r.newer.Load(); err == nil && (n == nil || n.term < a.Term) {
+		r.newer.Store(&termLeader{a.Term, leader})
+		r.leaderSignal.broadcast()
 	}
 
-	r.newer.Store(&termLeader{a.Term, leader})
-	r.leaderSignal.broadcast()
+	select {
+	case r.inbox <- rpc:
+	case <-time.After(stallStep):
+		rpc.Respond(&raft.AppendEntriesResponse{Term: a.Term}, nil)
+	}
+
+	return true
 }
 
 // IsLeader reports whether this node considers itself the leader. The result may be stale, for
 // example after a pause. Only a successful [Raft.Barrier] proves leadership.
 func (r *Raft) IsLeader() bool {
 	node := r.current()
+	newer := r.newer.Load()
 
-	return node != nil && node.State() == raft.Leader
+	return node != nil && node.State() == raft.Leader && (newer == nil || newer.term <= node.CurrentTerm())
 }
 
 // LeaderChanged returns a channel that is closed at the next change of the leader or of this

@@ -73,7 +73,7 @@ func (r *Raft) Refound(ctx context.Context, from *Recovery, others []segue.NodeI
 		return fmt.Errorf("recover: %w", err)
 	}
 
-	ctx, cancel := withDefaultWait(ctx)
+	ctx, cancel := r.withDefaultWait(ctx)
 	defer cancel()
 
 	node, err := r.enter()

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"errors"
 	"io"
 	"sync"
 	"time"
@@ -19,14 +18,13 @@ const redialInterval = 200 * time.Millisecond
 type retryTransport struct {
 	*raft.NetworkTransport
 
-	link     *link
-	notifier *commitNotifier
-	away     *sync.Map // set of the followers that are currently unreachable
+	link       *link
+	notifier   *commitNotifier
+	campaigner *campaigner
+	away       *sync.Map // set of the followers that are currently unreachable
 	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
-	// silent reports whether this leader should stop sending, so that another node is elected.
-	silent func() bool
-	heard  func(*raft.AppendEntriesRequest) // called for each incoming heartbeat
+	depose func(raft.RPC) bool // see [Raft.depose]
 	inbox  <-chan raft.RPC
 }
 
@@ -36,41 +34,38 @@ func (p *retryTransport) Consumer() <-chan raft.RPC { return p.inbox }
 // SetHeartbeatHandler is called by raft.
 func (p *retryTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	p.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-			p.heard(a)
+		if !p.depose(rpc) {
+			handle(rpc)
 		}
-
-		handle(rpc)
 	})
 }
 
-var errSilent = errors.New("disk is stalled; giving up leadership")
+// RequestVote is called by raft, on one goroutine for each voter.
+func (p *retryTransport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	return p.campaigner.requestVote(id, to, args, resp)
+}
+
+// timedOut reports whether a request that was sent at the given time failed for lack of a response. The peer may be waiting
+// for its disk. Raft's codec does not preserve the type of the error.
+func timedOut(sent time.Time, err error) bool { return err != nil && time.Since(sent) >= ioTimeout }
 
 // AppendEntries is called by raft, on one goroutine for each follower and on
 // another one for its heartbeats.
 func (p *retryTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	if heartbeat(args) && p.silent() {
-		return errSilent
-	}
-
-	for p.silent() && p.wanted(args.Term, id) { // hold back entries too: any request keeps followers from starting an election
-		select {
-		case <-time.After(redialInterval):
-		case <-p.link.stopped:
-			return errSilent
-		}
-	}
-
 	for first := true; ; first = false {
+		sent := time.Now()
 		err := p.NetworkTransport.AppendEntries(id, to, args, resp)
+		again := first || timedOut(sent, err)
 
 		switch {
 		case heartbeat(args):
 		case err != nil:
 			// Retry here, because Raft would wait for a new entry or for CommitTimeout.
-			if dials := p.await(id, to, args.Term); dials > 1 || (first && dials == 1) {
+			if dials := p.await(id, to, args.Term); dials > 1 || (again && dials == 1) {
 				continue
 			}
 		case resp.Success:
@@ -111,9 +106,7 @@ func (p *retryTransport) await(id raft.ServerID, to raft.ServerAddress, term uin
 
 		dials++
 
-		if conn, err := p.link.Dial(to, ioTimeout); err == nil {
-			_ = conn.Close()
-
+		if p.link.reaches(to) {
 			return dials
 		}
 
@@ -126,19 +119,6 @@ func (p *retryTransport) await(id raft.ServerID, to raft.ServerAddress, term uin
 // heartbeat reports whether a request is a heartbeat, by the same test as Raft's transport.
 func heartbeat(a *raft.AppendEntriesRequest) bool {
 	return a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
-}
-
-// silent reports whether a disk operation has been pending for silentAfter, and the other voters have a quorum
-// without this node.
-func (r *Raft) silent() bool {
-	d, node := r.cfg.Store.disk, r.current()
-	if d == nil || node == nil || d.waits() < silentAfter {
-		return false
-	}
-
-	voters := len(votersOf(node))
-
-	return voters/2+1 < voters
 }
 
 // wanted reports whether this node leads in a term and a server is in the

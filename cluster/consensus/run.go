@@ -44,7 +44,8 @@ func (r *Raft) Run(ctx context.Context) error {
 	log := &resettableLog{LogStore: r.cfg.Store.raftLogs()}
 
 	node, err := r.start(log, &retryTransport{
-		NetworkTransport: trans, link: l, notifier: h, away: &r.away, wanted: r.wanted, silent: r.silent, heard: r.heard, inbox: r.inbox,
+		NetworkTransport: trans, link: l, notifier: h, away: &r.away, wanted: r.wanted, depose: r.depose, inbox: r.inbox,
+		campaigner: &campaigner{r: r, link: l, trans: trans},
 	})
 	if err != nil {
 		r.setPhase(stopped, nil)
@@ -69,6 +70,7 @@ func (r *Raft) Run(ctx context.Context) error {
 	helpers.Go(func() { r.forward(node, log, trans.Consumer(), l.stopped) })
 	helpers.Go(func() { h.run(l.stopped) })
 	helpers.Go(func() { r.tidy(l, h) })
+	helpers.Go(func() { r.yieldWhenSlow(dialCtx, trans) })
 
 	ended, saved := make(chan struct{}), make(chan struct{})
 
@@ -165,7 +167,7 @@ func (r *Raft) start(log raft.LogStore, trans raft.Transport) (*raft.Raft, error
 		}()
 
 		s := r.cfg.Store
-		out.node, out.err = raft.NewRaft(r.cfg.raftConfig(), r.fsm, log, s.raftStable(), s.snaps, trans)
+		out.node, out.err = raft.NewRaft(r.cfg.raftConfig(), r.fsm, log, s.raftStable(), s.raftSnapshots(), trans)
 	}()
 
 	select {

@@ -13,7 +13,7 @@ const protocolVersion raft.ProtocolVersion = 3
 // Fixed settings of raft.
 const (
 	ioTimeout     = 2 * time.Second // timeout of one RPC; scaled by size for snapshots
-	maxAppend     = 64              // entries in one RPC
+	maxAppend     = 256             // entries in one RPC and one write; a failover appends about one for each shard
 	maxPool       = 3               // idle connections to one peer
 	maxAccepted   = 256             // connections from peers; each costs 256 KiB
 	maxInFlight   = 1               // RPCs to one peer; with pipelining, one storage error can stall a follower for good

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -26,14 +25,14 @@ type Store struct {
 
 	taken    atomic.Bool // a Raft or a recovery has claimed the store
 	identity atomic.Pointer[Identity]
-	changing sync.Mutex // serializes changes of the identity, held while the disk writes
+	changing chan struct{} // holds a token while the identity is changed and written
 }
 
 // MemoryStore returns an in-memory store with a new node ID, so every start is a new node.
 func MemoryStore() *Store {
 	m := newMemory()
 
-	s := &Store{logs: m, stable: m, snaps: snapshots{SnapshotStore: &memorySnapshots{}}}
+	s := &Store{logs: m, stable: m, snaps: snapshots{SnapshotStore: &memorySnapshots{}}, changing: make(chan struct{}, 1)}
 	s.identity.Store(&Identity{Node: segue.NewNodeID()})
 
 	return s
@@ -143,7 +142,7 @@ func load(dir string, d *disk, logger *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("open the snapshots in %s: %w", dir, err)
 	}
 
-	s := &Store{disk: d, logs: d, stable: d, snaps: snapshots{files, filepath.Join(dir, snapshotsDir)}}
+	s := &Store{disk: d, logs: d, stable: d, snaps: snapshots{files, filepath.Join(dir, snapshotsDir)}, changing: make(chan struct{}, 1)}
 	s.identity.Store(&id)
 
 	if err := s.dropAbandoned(); err != nil {
@@ -234,8 +233,8 @@ func (s *Store) SetGuarded(guarded bool) error {
 }
 
 func (s *Store) update(change func(Identity) (Identity, error)) error {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	s.changing <- struct{}{}
+	defer func() { <-s.changing }()
 
 	old := s.Identity()
 

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLogs and raftStable return the stores for a running Raft, with a disk wrapped in [strict].
+// raftLogs and raftStable return the stores for a running Raft, with a disk wrapped in [strict] or [ballots].
 func (s *Store) raftLogs() raft.LogStore {
 	if s.disk == nil {
 		return s.logs
@@ -21,7 +21,7 @@ func (s *Store) raftStable() raft.StableStore {
 		return s.stable
 	}
 
-	return strict{s.disk}
+	return ballots{s.disk, address(s.Identity().Node)}
 }
 
 // strict exits the calling goroutine instead of returning an error on which Raft would panic, because the panic
@@ -37,13 +37,4 @@ func (s strict) GetLog(index uint64, l *raft.Log) error {
 	}
 
 	return err
-}
-
-// SetUint64 does not return errors.
-func (s strict) SetUint64(key []byte, n uint64) error {
-	if err := s.disk.SetUint64(key, n); err != nil {
-		runtime.Goexit()
-	}
-
-	return nil
 }

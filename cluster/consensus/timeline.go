@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"go.etcd.io/bbolt"
 
 	"github.com/segue-cluster/segue/cluster/internal/timeline"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -70,9 +69,9 @@ func (r *Raft) loadTimeline() error {
 // saveTimeline writes the timeline to the store as it changes, and once more when stop is closed. The argument saved is
 // the timeline that the store already has.
 func (r *Raft) saveTimeline(saved timeline.Timeline, stop <-chan struct{}) {
-	d := r.cfg.Store.disk
+	s := r.cfg.Store
 
-	for stopped := d == nil; !stopped; {
+	for stopped := !s.Durable(); !stopped; {
 		select {
 		case <-stop:
 			stopped = true
@@ -84,7 +83,7 @@ func (r *Raft) saveTimeline(saved timeline.Timeline, stop <-chan struct{}) {
 		var pause <-chan time.Time
 
 		if t := r.Timeline(); !slices.Equal(t, saved) {
-			if d.setTimeline(t) == nil { // the store itself reports a failed or full disk
+			if s.setTimeline(t, stop) == nil { // the store itself reports a failed or full disk
 				saved = t
 			}
 
@@ -99,16 +98,22 @@ func (r *Raft) saveTimeline(saved timeline.Timeline, stop <-chan struct{}) {
 	}
 }
 
-// setTimeline writes a timeline, unless the log needs the remaining space.
-func (d *disk) setTimeline(t timeline.Timeline) error {
+// setTimeline writes a timeline, unless the log needs the remaining space. On a slow disk it first waits, until stop
+// is closed, for an append to carry the timeline, because a write of its own would delay the next entry.
+func (s *Store) setTimeline(t timeline.Timeline, stop <-chan struct{}) error {
 	b, err := wire.Marshal(t)
 	if err != nil {
 		return fmt.Errorf("encode the timeline: %w", err)
 	}
 
-	return d.writeSparing("writing the timeline", logSpare, func(tx *bbolt.Tx) error {
-		return tx.Bucket([]byte(bucketStable)).Put([]byte(keyTimeline), seal([]byte(keyTimeline), b))
-	})
+	s.disk.deferred.set(pair{keyTimeline, b})
+
+	select {
+	case <-time.After(min(probeRatio*max(s.WriteTime()), LongStallLimit/2)):
+	case <-stop:
+	}
+
+	return s.disk.flush(keyTimeline, logSpare)
 }
 
 // AbandonLog deletes the log, the snapshots, the timeline and the incarnation, so that this node can follow a cluster

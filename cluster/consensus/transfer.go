@@ -17,7 +17,7 @@ import (
 // An unknown outcome means that this node has lost or may soon lose leadership, without
 // knowing whether the other node has it.
 func (r *Raft) TransferTo(ctx context.Context, id segue.NodeID) error {
-	ctx, cancel := withDefaultWait(ctx)
+	ctx, cancel := r.withDefaultWait(ctx)
 	defer cancel()
 
 	if err := r.transfer(ctx, id); err != nil {
@@ -44,6 +44,11 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 	// cannot catch up, so do not begin.
 	if _, away := r.away.Load(serverID(id)); away {
 		return fmt.Errorf("it is unreachable: %w", segue.ErrRetry)
+	}
+
+	if extra := r.cfg.DiskAllowance(); extra > 0 { // the target must write its pending entries within the election timeout
+		r.restartElectionTimer(extra)
+		defer r.restartElectionTimer(0)
 	}
 
 	r.beginHandover(r.Term() + 1)

@@ -57,6 +57,16 @@ func (l *link) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	return l.add(&conn{Conn: raw, link: l, to: to})
 }
 
+// reaches reports whether a peer accepts a new connection.
+func (l *link) reaches(to raft.ServerAddress) bool {
+	c, err := l.Dial(to, ioTimeout)
+	if err == nil {
+		_ = c.Close()
+	}
+
+	return err == nil
+}
+
 // Accept is called by raft, in a loop that ends after Close.
 func (l *link) Accept() (net.Conn, error) {
 	for {

@@ -26,7 +26,9 @@ type pair struct {
 }
 
 // Set writes a value. The candidate of a vote is written together with the vote's term, which SetUint64 held back.
-func (d *disk) Set(key, value []byte) error {
+func (d *disk) Set(key, value []byte) error { return d.save(d.withVoteTerm(key, value)...) }
+
+func (d *disk) withVoteTerm(key, value []byte) []pair {
 	pairs := []pair{{string(key), value}}
 
 	if string(key) == keyVoteFor {
@@ -38,12 +40,15 @@ func (d *disk) Set(key, value []byte) error {
 		d.voteMu.Unlock()
 	}
 
-	return d.save(pairs...)
+	return pairs
 }
 
 // Get returns a copy of a value, or an error with the text "not found".
 func (d *disk) Get(key []byte) ([]byte, error) {
-	var value []byte
+	value, pending := d.deferred.get(string(key))
+	if pending {
+		return value, d.check()
+	}
 
 	err := d.read("reading "+string(key), func(tx *bbolt.Tx) error {
 		var err error
@@ -91,17 +96,7 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 }
 
 func (d *disk) save(pairs ...pair) error {
-	return d.write("writing "+pairs[0].key, func(tx *bbolt.Tx) error {
-		b := tx.Bucket([]byte(bucketStable))
-
-		for _, p := range pairs {
-			if err := b.Put([]byte(p.key), seal([]byte(p.key), append([]byte(nil), p.value...))); err != nil {
-				return fmt.Errorf("%s: %w", p.key, err)
-			}
-		}
-
-		return nil
-	})
+	return d.write("writing "+pairs[0].key, func(tx *bbolt.Tx) error { return putStable(tx, pairs) })
 }
 
 func stableValue(tx *bbolt.Tx, path, key string) ([]byte, error) {

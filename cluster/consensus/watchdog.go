@@ -11,22 +11,18 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
-// StallLimit is how long a store operation may take before the disk counts as stalled. A store
-// whose node is not running yet then fails. Only time in which this process runs is counted,
+// StallLimit is how long a store operation may take before the disk counts as stalled.
+// Only time in which this process runs is counted,
 // so that a suspended or starved process does not mistake the delay for a hung disk and lose
 // its in-memory state.
 const StallLimit = 5 * time.Second
 
-// LongStallLimit is how long a running node waits for its disk, unless [Config].HoldsState extends the wait. Leases
+// LongStallLimit is how long a node waits for its disk, unless [Config].HoldsState extends the wait. Leases
 // need no disk, so it keeps serving its shards and only misses new log entries.
 const LongStallLimit = 12 * StallLimit
 
-const (
-	stallStep = 250 * time.Millisecond
-	// How long a leader waits for its disk before it stops sending heartbeats. They need no disk,
-	// so it would otherwise stay leader and block the cluster. The value is the default election timeout.
-	silentAfter = time.Second
-)
+// stallStep is the interval at which a pending operation is checked.
+const stallStep = 250 * time.Millisecond
 
 // A watchdog runs disk operations, detects stalls and makes the first failure permanent.
 type watchdog struct {
@@ -35,8 +31,10 @@ type watchdog struct {
 
 	// failed is closed by the first failure.
 	failed chan struct{}
+	// delayed signals that an operation has been pending for another stallStep.
+	delayed changeSignal
 
-	// awaited reports whether the node is running, in which case [LongStallLimit] applies.
+	// awaited reports whether the node is running.
 	awaited func() bool
 	// holdsState is [Config].HoldsState. It is set before awaited first returns true.
 	holdsState func() bool
@@ -135,14 +133,8 @@ func (w *watchdog) run(what string, op func() error) error {
 	}
 }
 
-// limit returns how long an operation may take, or false if there is no limit at present.
-func (w *watchdog) limit() (time.Duration, bool) {
-	if !w.awaited() {
-		return StallLimit, true
-	}
-
-	return LongStallLimit, w.holdsState == nil || !w.holdsState()
-}
+// mayFail reports whether [LongStallLimit] applies at present.
+func (w *watchdog) mayFail() bool { return !w.awaited() || w.holdsState == nil || !w.holdsState() }
 
 // watch fails the store if an operation exceeds its limit. Call end when the operation returns.
 func (w *watchdog) watch(what string) (end func()) {
@@ -164,8 +156,10 @@ func (w *watchdog) watch(what string) (end func()) {
 		took := w.late[step]
 		w.mu.Unlock()
 
-		if limit, limited := w.limit(); limited && took >= limit {
-			_ = w.fail(fmt.Errorf("%s: %s took longer than %v: %w", w.path, what, limit, ErrStalled)) // fail reports it
+		w.delayed.broadcast()
+
+		if took >= LongStallLimit && w.mayFail() {
+			_ = w.fail(fmt.Errorf("%s: %s took longer than %v: %w", w.path, what, LongStallLimit, ErrStalled)) // fail reports it
 
 			return
 		}

@@ -1,0 +1,80 @@
+package consensus_test
+
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster/consensus"
+)
+
+// afterCrash returns a number from a copy of a store's directory.
+func afterCrash(t *testing.T, s *consensus.Store, key string) uint64 {
+	t.Helper()
+	synctest.Wait()
+
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS(s.Dir())))
+
+	n, err := consensus.RaftView(open(t, dir)).GetUint64([]byte(key))
+	must(t, err)
+
+	return n
+}
+
+// campaignOnHeldDisk has a follower campaign whose writes wait until release is called. The other voters are fast.
+func campaignOnHeldDisk(t *testing.T) (candidate *peer, rest []*peer, release func()) {
+	t.Helper()
+
+	candidate, rest = onDisk(t, newNetwork(), open(t, t.TempDir()))
+	must(t, candidate.TransferTo(t.Context(), rest[0].ID()))
+	time.Sleep(time.Second)
+
+	held := make(chan struct{})
+
+	consensus.SetFault(candidate.store, func(string) error { <-held; return nil })
+	must(t, candidate.Campaign(t.Context(), candidate.Term()))
+
+	return candidate, rest, func() { close(held) }
+}
+
+func TestCandidateLeadsOnlyWithItsVoteOnDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, rest, release := campaignOnHeldDisk(t)
+
+		time.Sleep(consensus.DefaultHeartbeat / 2)
+
+		if p.IsLeader() || rest[1].Term() != p.Term() {
+			t.Errorf("before its write, the candidate is %v in term %d, and a voter in %d", p.Progress().State, p.Term(), rest[1].Term())
+		}
+
+		release()
+
+		for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
+			if got := afterCrash(t, p.store, key); got != p.Term() || !p.IsLeader() {
+				t.Errorf("the %v of term %d has stored the %s %d", p.Progress().State, p.Term(), key, got)
+			}
+		}
+
+		stopAll(t, append(rest, p)...)
+	})
+}
+
+func TestLateVotesElectNoSecondLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, rest, release := campaignOnHeldDisk(t)
+
+		time.Sleep(10 * consensus.DefaultHeartbeat)
+
+		leader := leaderOf(t, rest...)
+
+		release()
+
+		if stored := afterCrash(t, p.store, "CurrentTerm"); p.IsLeader() || !leader.IsLeader() || stored != leader.Term() {
+			t.Errorf("the late candidate is %v with the stored term %d, want a follower in %d", p.Progress().State, stored, leader.Term())
+		}
+
+		stopAll(t, append(rest, p)...)
+	})
+}

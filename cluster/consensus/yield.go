@@ -1,0 +1,89 @@
+package consensus
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/clock"
+)
+
+const (
+	yieldAfter = time.Second // how long a leader waits for its disk before it looks for a successor
+	yieldRatio = 4           // how many times faster the disks of the other voters must be
+)
+
+// yieldWhenSlow makes another voter start an election if this leader waits for its disk while a quorum of others has
+// much faster ones, until ctx is done. Without such a quorum, commits would be as slow under any leader, and the election
+// would interrupt the leases. A regular transfer is impossible, because Raft's main loop is blocked.
+func (r *Raft) yieldWhenSlow(ctx context.Context, trans *raft.NetworkTransport) {
+	for d := r.cfg.Store.disk; d != nil; {
+		select {
+		case <-d.delayed.next():
+		case <-ctx.Done():
+			return
+		}
+
+		waited := d.waits()
+		if waited < yieldAfter || !r.IsLeader() {
+			continue
+		}
+
+		faster := r.quorumWithin(ctx, waited/yieldRatio)
+		if len(faster) == 0 || !r.IsLeader() {
+			continue
+		}
+
+		to := faster[rand.N(len(faster))]
+		request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: protocolVersion}}
+		err := trans.TimeoutNow(serverID(to), address(to), request, &raft.TimeoutNowResponse{})
+
+		r.cfg.Logger.WarnContext(ctx, "data directory's disk is slower than those of the other voters; transferring leadership",
+			"to", to, "waited", waited, "error", err)
+		clock.Pause(ctx, r.cfg.Timing.Election+waited/yieldRatio)
+	}
+}
+
+// quorumWithin returns a quorum of other voters whose disks take at most limit for a write, or nil.
+func (r *Raft) quorumWithin(ctx context.Context, limit time.Duration) (faster []segue.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
+
+	voters, _ := parse(votersOf(r.current())) // none, if they cannot be read
+	quorum := len(voters)/2 + 1
+
+	if quorum >= len(voters) {
+		return nil
+	}
+
+	answers := make(chan segue.NodeID, len(voters)) // zero for a voter that does not qualify
+
+	for _, v := range voters {
+		go func() {
+			var id segue.NodeID
+
+			if v.ID != r.self {
+				if took, err := r.cfg.ProbeDisk(ctx, v.ID); err == nil && took <= limit {
+					id = v.ID
+				}
+			}
+
+			answers <- id
+		}()
+	}
+
+	for range voters {
+		if id := <-answers; !id.IsZero() {
+			faster = append(faster, id)
+		}
+
+		if len(faster) == quorum {
+			return faster
+		}
+	}
+
+	return nil
+}
