@@ -30,6 +30,10 @@ type absence struct {
 	reserved     bool      // its shards are not to be reassigned while the node is away
 	abandoned    bool      // an operator decided not to wait for it
 	rejoining    time.Time // when the restarted node last asked to join
+
+	// displaced is set if a joining node may end the incarnation although its lease was not revoked. Its renewals then
+	// wait for the entries in flight.
+	displaced bool
 }
 
 // absences holds a leader's absences, one per member.
@@ -104,7 +108,7 @@ func (c *Cluster) record(node segue.NodeID) (m ownership.Member) {
 // reportCheckpoint tells the leader that incarnation b.Inc has written a checkpoint. The field b.Start is that
 // node's latest start token, as far as this node knows.
 func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *nodeBody) error {
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := c.withCommits(ctx, dutyTimeout, fenceCommits)
 	defer cancel()
 
 	if err := opCheckpointed.tell(ctx, c, leader, b); !errors.Is(err, segue.ErrUnsupported) {
@@ -118,7 +122,7 @@ var opCheckpointed = bareOp[nodeBody]{code: codeCheckpointed}
 
 // checkpointed handles opCheckpointed on the leader.
 func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
-	if err := c.leases.wait(ctx); err != nil {
+	if err := c.confirmTable(ctx); err != nil {
 		return err
 	}
 
@@ -228,6 +232,8 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 			return nil
 		}
 
+		c.absences.update(t, holder.Node, func(a *absence) { a.displaced = true })
+
 		return c.await(t, &holder, "another node took its name")
 	})
 }
@@ -239,7 +245,7 @@ func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
 	}
 
 	c.machine.View(func(t *ownership.Table) {
-		c.absences.update(t, req.Node, func(a *absence) { a.rejoining = time.Now() })
+		c.absences.update(t, req.Node, func(a *absence) { a.rejoining, a.displaced = time.Now(), true })
 	})
 
 	c.leaveMu.Lock()

@@ -3,6 +3,9 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
+	"sync"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -49,6 +52,8 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 		return nil, err
 	}
 
+	c.admissions.begin(req.Node)
+
 	if err := c.addToRaft(ctx, req.Node); err != nil {
 		return nil, fmt.Errorf("add to raft: %w", err)
 	}
@@ -63,6 +68,29 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 	}
 
 	return &r.Incarnation, nil
+}
+
+// admissions records when nodes last asked to join. A node enters Raft's configuration before its Join is committed, and
+// looks like one that has left until then.
+type admissions struct {
+	mu    sync.Mutex // guards the field below
+	began map[segue.NodeID]time.Time
+}
+
+func (a *admissions) begin(node segue.NodeID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	maps.DeleteFunc(a.began, func(_ segue.NodeID, at time.Time) bool { return time.Since(at) > fenceCommits*maxAllowance })
+	a.began[node] = time.Now()
+}
+
+// within reports whether the admission of a node began within the given time.
+func (a *admissions) within(node segue.NodeID, span time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	return time.Since(a.began[node]) < span
 }
 
 // mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft's configuration,
@@ -123,4 +151,17 @@ func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
 	})
 
 	return holder
+}
+
+var opJoining = bareOp[nodeBody]{code: codeJoining}
+
+// serveJoining handles opJoining on the leader.
+func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody) error {
+	c.machine.View(func(t *ownership.Table) {
+		if m := t.Members[from]; m.Start == b.Start {
+			c.leases.Hear(&m, c.cfg.Clock())
+		}
+	})
+
+	return nil
 }

@@ -143,7 +143,7 @@ func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.T
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, rewoundTimeout)
+	ctx, cancel := c.withCommits(ctx, rewoundTimeout, fenceCommits)
 	defer cancel()
 
 	switch err := opRewound.tell(ctx, c, rival, req); {
@@ -226,7 +226,7 @@ func (b *branch) markCopies(ctx context.Context, marked []uint64) []uint64 {
 
 	c.machine.View(func(t *ownership.Table) { unchanged.Level = t.Level })
 
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
 
 	if _, err := c.proposeAsLeader(ctx, unchanged); err != nil {

@@ -52,9 +52,12 @@ type Cluster struct {
 	joiner    *joiner
 	profiles  profiles
 	absences  absences
+	disks     disks
 	yielder   *yielder
 	branch    *branch
 	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.order]
+
+	admissions admissions
 
 	handlers map[opcode]handler // read-only after New
 
@@ -67,6 +70,7 @@ type Cluster struct {
 	intros *introductions
 	seq    atomic.Uint64 // numbers the proposals
 
+	ledTerm   atomic.Uint64 // the latest term in which this node, as the leader, has applied the entries of all former leaders
 	delivered atomic.Uint64 // Raft index of the last update that the data plane received
 
 	lastGrant atomic.Pointer[receivedGrant]
@@ -109,7 +113,7 @@ func New(cfg Config) (*Cluster, error) {
 	c := &Cluster{
 		cfg: cfg.withDefaults(), leaving: map[segue.NodeID]time.Time{}, entered: make(chan struct{}),
 		wakeVoters: make(chan struct{}, 1), wakeDuties: make(chan struct{}, 1), wakeLease: make(chan struct{}, 1),
-		opens: semaphore.NewWeighted(allOpens),
+		opens: semaphore.NewWeighted(allOpens), admissions: admissions{began: map[segue.NodeID]time.Time{}},
 	}
 	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.onApplied, CheckRestore: c.follow})
 	c.yielder = &yielder{c: c, tracker: precedence.New(gossip.ForeignRetention)}
@@ -123,7 +127,7 @@ func New(cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 
-	c.id = c.store.Identity().Node
+	c.id, c.disks.store = c.store.Identity().Node, c.store
 	c.remember()
 	c.loadCounts()
 
@@ -208,7 +212,7 @@ func (c *Cluster) assemble() error {
 		Store: c.store, Machine: c.machine, Listener: listener, Logger: c.cfg.Logger, OnFatal: c.onFatal,
 		Timing:     consensus.Timing{Heartbeat: c.cfg.stretch(consensus.DefaultHeartbeat)},
 		HoldsState: func() bool { return c.Joined() && !c.ending.Load() },
-		Dial:       c.branch.dialRaft,
+		Dial:       c.branch.dialRaft, DiskAllowance: c.DiskAllowance, ProbeDisk: c.probeDisk,
 	})
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
@@ -408,6 +412,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&upper, ctx, "conditions", forever(c.watchConditions))
 	run(&upper, ctx, "branches", forever(c.branch.watch))
 	run(&upper, ctx, "process counts", forever(c.saveCounts))
+	run(&upper, ctx, "disk", forever(c.disks.remeasure))
 
 	<-ctx.Done()
 	c.ending.Store(true)

@@ -10,14 +10,30 @@ import (
 // confirmTimeout is how long voters have to report their term.
 const confirmTimeout = 150 * time.Millisecond
 
-// confirm returns nil if this node was the leader at some point after the call began, and its table has every
-// entry that was committed by then.
+// confirm returns nil if this node was the leader at some point after the call began, and its table has the entries of
+// all former leaders.
 //
 // A later leader needs a majority that has entered its term. A majority still in this node's term therefore proves
-// that there is no later leader, without a log write. If entries are in flight or too few voters answer, confirm
-// commits a barrier entry instead.
+// that there is no later leader, without a log write. That holds during a change of the voters too, because the majorities
+// before and after it overlap. If too few voters answer, confirm commits a barrier entry instead.
+//
+// This leader's own entries may still be in flight. That suffices for a lease, because the leader stops renewing one before
+// it proposes a suspension or a fence, or else marks the incarnation as displaced; see [absence].
 func (c *Cluster) confirm(ctx context.Context) error {
-	if term, settled := c.raft.Settled(); settled && c.inTerm(ctx, term) {
+	if term := c.ledTerm.Load(); c.raft.IsLeader() && c.raft.Term() == term && c.inTerm(ctx, term) {
+		return nil
+	}
+
+	return c.raft.Barrier(ctx)
+}
+
+// confirmTable is like [Cluster.confirm], but also waits until the table has the entries that are in flight.
+func (c *Cluster) confirmTable(ctx context.Context) error {
+	if err := c.leases.wait(ctx); err != nil {
+		return err
+	}
+
+	if _, settled := c.raft.Settled(); settled {
 		return nil
 	}
 
@@ -31,8 +47,8 @@ func (c *Cluster) inTerm(ctx context.Context, term uint64) bool {
 		return false
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.stretch(confirmTimeout))
-	defer cancel() // abandons the outstanding requests
+	ctx, cancel := c.withCommits(ctx, c.cfg.stretch(confirmTimeout), 1) // the alternative is a commit
+	defer cancel()                                                      // abandons the outstanding requests
 
 	var all, same, asked int
 

@@ -40,6 +40,8 @@ const (
 	codeLeaderDied                     // any node: replace a leader that is confirmed dead
 	codeCampaign                       // a voter: start an election
 	codeRewound                        // any member with a lease: record that the cluster has lost entries of the sender's log
+	codeProbeDisk                      // a voter: measure a write to its Raft log
+	codeJoining                        // leader: record that the sender is writing its Join to a slow disk
 
 	codeEnd // follows the last opcode, and is never sent
 )
@@ -77,6 +79,8 @@ func (c *Cluster) controlHandlers() map[opcode]handler {
 		opLeaderDied.handledBy(elector{c}.leaderDied),
 		opCampaign.handledBy(elector{c}.campaign),
 		opRewound.handledBy(c.branch.recordRewind),
+		opProbeDisk.handledBy(c.disks.serveProbe),
+		opJoining.handledBy(c.serveJoining),
 	} {
 		byCode[h.code] = h
 	}

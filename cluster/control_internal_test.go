@@ -57,6 +57,7 @@ func TestControlOnTheWire(t *testing.T) {
 		"generation":  &generationBody{First: 1001},
 		"name":        &nameBody{Name: "shop_1@h"},
 		"predecessor": &predecessorBody{Run: nodeBody{Node: id, Inc: 1, Start: 2}, Leader: id},
+		"disk":        &diskBody{Write: 1},
 		"campaign":    &campaignBody{Term: 1},
 		"rewound":     &rewoundBody{Start: 1, Timeline: spans, Owned: []segue.ShardID{2}},
 		"branch":      &branchReport{Timeline: spans, Joined: true, Leased: true, Addr: "h:1"},

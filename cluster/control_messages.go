@@ -41,6 +41,9 @@ type Status struct {
 	Founder segue.NodeID `msgpack:"o,omitempty"`
 	// Time holds the readings of the node's clocks.
 	Time clustertime.Reading `msgpack:"tm,omitempty"`
+	// SlowestWrite is the recent duration of a write to its Raft log, in milliseconds. A leader reports the longest among
+	// the nodes in Raft's configuration.
+	SlowestWrite int64 `msgpack:"w,omitempty"`
 }
 
 type proposeBody struct {
@@ -77,6 +80,8 @@ type grantBody struct {
 	Applied uint64 `msgpack:"ap,omitempty"`
 	// Time carries the cluster's time, so that a node knows it before it serves.
 	Time clustertime.Reading `msgpack:"tm,omitempty"`
+	// SlowestWrite is that of the leader's [Status].
+	SlowestWrite int64 `msgpack:"w,omitempty"`
 }
 
 // countsBody answers opCounts.

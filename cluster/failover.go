@@ -66,7 +66,7 @@ func (d declarer) declare(ctx context.Context) error {
 		c.cfg.Logger.InfoContext(ctx, "shortened the lease", "lease", length)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := c.withCommits(ctx, askTimeout, 2)
 	defer cancel()
 
 	times := notes.FailoverTimes{Setting: c.cfg.FailoverAfter, Wait: max(c.cfg.FailoverAfter, c.holder.Length())}

@@ -19,6 +19,9 @@ import (
 // allOpens blocks them all.
 const allOpens = math.MaxInt64
 
+// fenceCommits is the usual number of commits that end an incarnation: a note or a barrier, aborts, and the command itself.
+const fenceCommits = 3
+
 // order waits until cmd may be appended. The caller calls done when it has the outcome.
 func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func(), err error) {
 	if cmd.Type() == ownership.TypeOpen {

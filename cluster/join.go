@@ -232,7 +232,7 @@ func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 
 // join asks the leader to admit this node, and waits until the local table shows it as a member.
 func (j *joiner) join(ctx context.Context) error {
-	ask, cancel := context.WithTimeout(ctx, 5*askTimeout)
+	ask, cancel := j.c.withCommits(ctx, 5*askTimeout, fenceCommits)
 	defer cancel()
 
 	leader, err := j.c.findLeader(ask)
@@ -280,6 +280,10 @@ func (j *joiner) join(ctx context.Context) error {
 	}
 
 	err = j.c.machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.id].Inc >= inc })
+	if write := j.c.disks.own(); err != nil && write >= time.Second {
+		return fmt.Errorf("join: a write to the Raft log takes %v; check the disk of %s: %w", write.Round(time.Second), j.cfg.DataDir, err)
+	}
+
 	if err != nil {
 		return fmt.Errorf("join: the Raft log is not arriving; check that peers can reach this node's data port, %s: %w",
 			j.c.DataAddr(), err)
@@ -295,7 +299,7 @@ func (j *joiner) leaderless(ctx context.Context, err error) error {
 		j.ledUntil = time.Now()
 	}
 
-	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*leaderlessAfter {
+	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*j.c.electionLimit() {
 		err = fmt.Errorf("%w%w", err, adviceError(advice))
 	}
 

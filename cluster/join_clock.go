@@ -19,14 +19,14 @@ const maxClockWitnesses = 8
 // compareClocks reads the clock of the leader or, on the leader, of another server. A member loads stored timers as soon
 // as it has joined, so it must know by then whether its own clock may be wrong.
 func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
-	if j.cfg.Time.Read().Cluster != 0 {
-		return nil
-	}
-
 	if leader != j.id {
-		_, err := j.c.statusOf(ctx, leader)
+		_, err := j.c.statusOf(ctx, leader) // also updates [Cluster.DiskAllowance] for the next attempt
 
 		return err
+	}
+
+	if j.cfg.Time.Read().Cluster != 0 {
+		return nil
 	}
 
 	servers, _, err := j.raft.Servers()

@@ -23,7 +23,7 @@ const (
 	dutyTimeout = 5 * time.Second       // limits one proposal of the leader
 	placeAfter  = 5 * time.Second       // how long the first placement waits for the expected number of hosts
 	shedEvery   = 10 * time.Second      // interval between moves off nodes that are low on memory, so that readings can catch up
-	maxDuties   = 64                    // limits concurrent proposals for the shards of dead owners
+	maxDuties   = 256                   // limits concurrent proposals for the shards of dead owners
 )
 
 // leadWhenElected does the leader's work whenever this node leads, until ctx is
@@ -61,10 +61,12 @@ func (c *Cluster) lead(ctx context.Context) {
 
 	defer func() { <-stop }()
 
-	if !c.applyEarlierTerms(ctx) {
+	term, member := c.raft.Term(), c.Joined()
+	if !c.applyEarlierTerms(ctx, member) {
 		return
 	}
 
+	c.ledTerm.Store(term)
 	c.leases.lead(c.lastGrant.Load())
 	defer c.leases.Resign()
 
@@ -81,6 +83,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer cancel()
 
 	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
+	w.confirmed = member
 	tick := time.NewTicker(dutyEvery)
 
 	defer tick.Stop()
@@ -107,10 +110,21 @@ func (c *Cluster) lead(ctx context.Context) {
 func (c *Cluster) leadsWithLog() bool { return c.raft.IsLeader() && c.leases.Leading() }
 
 // applyEarlierTerms waits until all entries of former leaders are applied, which must precede any decision. A slow
-// disk can outlast one attempt without ending the leadership. It reports false if ctx ends first.
-func (c *Cluster) applyEarlierTerms(ctx context.Context) bool {
+// disk can outlast one attempt without ending the leadership. It reports false if ctx ends first. With mark, the barrier is
+// [history.Mark], which saves a commit before the first takeover.
+func (c *Cluster) applyEarlierTerms(ctx context.Context, mark bool) bool {
 	for {
-		err := c.raft.Barrier(ctx)
+		attempt, cancel := context.WithTimeout(ctx, maxAllowance) // the voters' disks are not known yet
+
+		var err error
+		if mark {
+			_, err = c.proposeAsLeader(attempt, history.Mark())
+		} else {
+			err = c.raft.Barrier(attempt)
+		}
+
+		cancel()
+
 		if err == nil {
 			return true
 		}
@@ -226,7 +240,7 @@ func (w *work) duties(ctx context.Context) {
 }
 
 func (w *work) propose(ctx context.Context, cmd ownership.Command) {
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := w.c.withCommits(ctx, dutyTimeout, fenceCommits)
 	defer cancel()
 
 	r, err := w.submit(ctx, cmd)

@@ -38,9 +38,7 @@ func (c *Cluster) Outage() int64 { return int64(c.holder.Outage()) }
 // holdLease gets a lease as soon as this node is a member, and renews it until
 // ctx is done.
 func (c *Cluster) holdLease(ctx context.Context) {
-	select {
-	case <-c.entered:
-	case <-ctx.Done():
+	if !c.awaitJoin(ctx) {
 		return
 	}
 
@@ -65,17 +63,38 @@ func (c *Cluster) holdLease(ctx context.Context) {
 	}
 }
 
+// awaitJoin reports whether this node has joined before ctx is done. The leader counts silence from the Join, which this
+// node must still write to its disk. If that is slow, awaitJoin tells the leader that the node is running.
+func (c *Cluster) awaitJoin(ctx context.Context) bool {
+	for {
+		select {
+		case <-c.entered:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(c.holder.Interval()):
+		}
+
+		if leader, led := c.raft.Leader(); led && c.disks.own() >= slowWrite {
+			ask, cancel := context.WithTimeout(ctx, askTimeout)
+			_ = opJoining.tell(ask, c, leader, &nodeBody{Node: c.id, Start: c.start}) // at worst, the node is suspended and resumed
+
+			cancel()
+		}
+	}
+}
+
 // renew requests a lease, and reports whether the leader granted one that this node may already use.
 func (c *Cluster) renew(ctx context.Context) bool {
 	inc := segue.Incarnation(c.inc.Load())
 	changed := c.raft.LeaderChanged()
-	leader, ok := c.raft.Leader()
+	leader, ok := c.grantor()
 
 	if inc == 0 || !ok {
 		return false
 	}
 
-	grant := receivedGrant{}
+	grant := receivedGrant{leader: leader}
 	c.machine.View(func(t *ownership.Table) { grant.index = t.Index })
 
 	body := c.renewal(ctx)
@@ -111,6 +130,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	c.lastGrant.Store(&grant)
 
 	if leader != c.id {
+		c.disks.slowest.Store(grant.SlowestWrite)
 		c.cfg.Time.Observe(leader, grant.Time, sent)
 		c.cfg.Time.Follow(grant.Time, sent)
 	}
@@ -130,6 +150,17 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	}
 
 	return true
+}
+
+// grantor returns the node to ask for a lease. A demoted voter hears no leader until it is added to Raft's configuration
+// again. On slow disks that outlasts its lease, so it keeps asking the last one.
+func (c *Cluster) grantor() (leader segue.NodeID, known bool) {
+	leader, known = c.raft.Leader()
+	if last := c.lastGrant.Load(); !known && last != nil && c.DiskAllowance() > 0 {
+		return last.leader, !last.leader.IsZero()
+	}
+
+	return leader, known
 }
 
 // renewal returns this node's request for a lease, with its report on its shards.
@@ -160,5 +191,6 @@ func (c *Cluster) renewal(ctx context.Context) *renewBody {
 type receivedGrant struct {
 	grantBody
 
-	index uint64 // index of the local table when the request was sent
+	leader segue.NodeID
+	index  uint64 // index of the local table when the request was sent
 }

@@ -56,7 +56,7 @@ func (l *leases) forget(t *ownership.Table) {
 }
 
 // renew grants a lease, which the node may use once its own log has reached the returned index. It first waits for
-// a fresh confirmation that this node leads and has applied every fence.
+// a fresh confirmation that this node leads and has applied every fence of former leaders.
 func (l *leases) renew(ctx context.Context, from segue.NodeID, b *renewBody) (after uint64, err error) {
 	if b.Node != from {
 		return 0, fmt.Errorf("node %s tried to renew the lease of node %s: %w", from, b.Node, segue.ErrBadRequest)

@@ -160,7 +160,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 	for clock.Pause(ctx, leaveEvery) {
 		if _, ok := c.raft.Leader(); ok {
 			led, told = time.Now(), false
-		} else if !told && time.Since(led) > leaderlessAfter {
+		} else if !told && time.Since(led) > c.electionLimit() {
 			told = true
 
 			c.cfg.Logger.WarnContext(ctx, "no leader; cannot hand off shards",

@@ -210,6 +210,12 @@ var opRenew = op[renewBody, grantBody]{code: codeRenew}
 // grantFor handles opRenew on the leader. A voter also receives the process counts, which it needs
 // if it becomes the leader.
 func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (*grantBody, error) {
+	if c.absences.of(new(c.record(to))).displaced {
+		if err := c.confirmTable(ctx); err != nil {
+			return nil, err
+		}
+	}
+
 	after, err := c.leases.renew(ctx, to, b)
 	if err != nil {
 		return nil, err
@@ -220,6 +226,7 @@ func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (
 	}
 
 	g := &grantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
+	g.SlowestWrite = c.disks.slowest.Load()
 	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })
 
 	if c.votes(to) {

@@ -204,7 +204,10 @@ func (c *Cluster) Status() Status {
 		Node: c.id, Name: c.cfg.Name.String(), Start: c.start, Cluster: id, Generation: generation,
 		Virgin: !c.raft.HasState(), Expect: uint8(c.cfg.Expect),
 		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1, Time: c.cfg.Time.Read(),
-		Founder: c.joiner.promise.founder(),
+		Founder: c.joiner.promise.founder(), SlowestWrite: c.disks.reported(),
+	}
+	if leader == c.id {
+		s.SlowestWrite = max(s.SlowestWrite, c.disks.slowest.Load())
 	}
 
 	c.machine.View(func(t *ownership.Table) { s.Table = t.Index })

@@ -57,6 +57,10 @@ func (c *Cluster) standbyLimit() int {
 
 // addToRaft adds a joining node to the configuration, unless it will be an observer.
 func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
+	if c.inRaft(node) {
+		return nil // saves a barrier; if the node's removal is in flight, it is added again as a member
+	}
+
 	limit := c.standbyLimit()
 	if limit == 0 || slices.Contains(c.intros.nonObservers(), node) {
 		return c.raft.AddNonvoter(ctx, node)

@@ -40,7 +40,7 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 
 // handOver transfers leadership to another voter.
 func (c *Cluster) handOver(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
 
 	c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")

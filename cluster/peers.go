@@ -173,6 +173,10 @@ func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error)
 		c.cfg.Time.Observe(id, s.Time, sent)
 	}
 
+	if s.Leader == id && !c.Joined() { // a member learns it with its lease
+		c.disks.slowest.Store(s.SlowestWrite)
+	}
+
 	return s, err
 }
 

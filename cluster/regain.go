@@ -42,7 +42,7 @@ func (r *joinRequest) withdraw() bool {
 // leader gives none to a draining node. The wait uses at most half of the time until ctx's deadline, and fails if
 // the table lists this node but it has not rejoined by then.
 func (c *Cluster) regain(ctx context.Context) error {
-	timeout := regainTimeout
+	timeout := regainTimeout + fenceCommits*c.DiskAllowance()
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
@@ -55,7 +55,7 @@ func (c *Cluster) regain(ctx context.Context) error {
 			led = time.Now()
 		}
 
-		if time.Since(led) > leaderlessAfter || !clock.Pause(ctx, regainEvery) {
+		if time.Since(led) > c.electionLimit() || !clock.Pause(ctx, regainEvery) {
 			break
 		}
 	}

@@ -61,7 +61,7 @@ func (c *Cluster) mayBeGone() bool {
 // stillMember asks the leader whether this node is a member. Only an error that matches [segue.ErrFenced] means
 // that it is not.
 func (c *Cluster) stillMember(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
+	ctx, cancel := c.withCommits(ctx, 5*askTimeout, 1)
 	defer cancel()
 
 	leader, err := c.findLeader(ctx)
@@ -77,7 +77,7 @@ var opMember = bareOp[nodeBody]{code: codeMember}
 // member returns an error that matches [segue.ErrFenced] if an incarnation is not a live member. It runs on the
 // leader.
 func (c *Cluster) member(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
-	if err := c.leases.wait(ctx); err != nil {
+	if err := c.confirmTable(ctx); err != nil {
 		return err
 	}
 

@@ -71,7 +71,7 @@ func (c *Cluster) StrandsMembers() bool {
 func (c *Cluster) Resign(ctx context.Context) error {
 	c.resigned.Store(true)
 
-	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
+	ctx, cancel := c.withCommits(ctx, resignTimeout, fenceCommits)
 	defer cancel()
 
 	for led := time.Now(); ; {
@@ -88,7 +88,7 @@ func (c *Cluster) Resign(ctx context.Context) error {
 			return nil
 		}
 
-		if time.Since(led) > leaderlessAfter || !clock.Pause(ctx, leaveEvery) {
+		if time.Since(led) > c.electionLimit() || !clock.Pause(ctx, leaveEvery) {
 			c.resignFailed.Store(true)
 
 			return fmt.Errorf("resign: %w", err)
@@ -97,7 +97,7 @@ func (c *Cluster) Resign(ctx context.Context) error {
 }
 
 func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := c.withCommits(ctx, askTimeout, fenceCommits)
 	defer cancel()
 
 	self := &nodeBody{Node: c.id, Inc: c.Inc(), Start: c.start}

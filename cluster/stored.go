@@ -30,7 +30,7 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 		return nil
 	}
 
-	if err := c.leases.wait(ctx); err != nil { // wait until the table shows the previous incarnation's last proposals
+	if err := c.confirmTable(ctx); err != nil { // wait until the table shows the previous incarnation's last proposals
 		return err
 	}
 

@@ -28,7 +28,8 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 		case ready && w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
 			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})
-		case !ready && w.c.leases.Expired(&m, w.c.leases.now()):
+		case !ready && (w.c.leases.Expired(&m, w.c.leases.now()) || w.c.DiskAllowance() >= w.c.cfg.Lease):
+			// On slow disks the level rises in advance, because that commit would prolong a failover.
 			if t.Behind(ownership.LevelSuspend) == "" {
 				return []ownership.Command{ownership.SetLevel{Level: ownership.LevelSuspend}}
 			}

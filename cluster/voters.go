@@ -20,6 +20,8 @@ const (
 	pollTimeout = 150 * time.Millisecond // limits one poll; three misses must expose a dead voter before Raft's leader lease ends
 	actTimeout  = 5 * time.Second        // limits one change of the configuration
 
+	replacementWait = 10 * time.Second // how long a leaving voter waits for its replacement to catch up
+
 	// A leader that has waited this long to leave accepts a slow successor, and gives each
 	// poll slowPollTimeout: a slow voter is better than none.
 	successorPatience = 2 * time.Second
@@ -115,6 +117,9 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		v.config = voters.Config{MaxContact: 3 * slowPollTimeout, Confirm: 2 * slowPollTimeout, MinStable: pollOften}
 	}
 
+	v.config.Confirm += v.c.DiskAllowance()
+	v.config.Patience = replacementWait + 2*v.c.DiskAllowance()
+
 	v.poll(ctx, v.due(&view), view.Commit, timeout)
 	view.Now, view.Progress = time.Now(), v.progress
 
@@ -127,7 +132,13 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 
 	view.Wanted, view.Standbys = voters.Wanted(view.Table), v.c.standbyLimit()
 
-	return v.config.Next(view), even, true
+	action = v.config.Next(view)
+	if _, member := view.Table.Members[action.Node]; !member && !v.c.votes(action.Node) &&
+		v.c.admissions.within(action.Node, fenceCommits*v.c.DiskAllowance()) {
+		action = voters.Action{}
+	}
+
+	return action, even, true
 }
 
 // adjustTime keeps the cluster's time at the median of the wall clocks that the polls have read.
@@ -199,17 +210,20 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 
 	var (
 		wg sync.WaitGroup
-		mu sync.Mutex // guards answers
+		mu sync.Mutex // guards answers and slowest
 	)
 
 	answers := map[segue.NodeID]voters.Progress{}
+	slowest := v.c.disks.reported()
 
 	for _, id := range ids {
 		before := v.progress[id]
 
 		wg.Go(func() {
 			p := v.config.Unanswered(before)
-			if status, err := v.c.statusOf(ctx, id); err == nil && status.Node == id {
+
+			status, err := v.c.statusOf(ctx, id)
+			if err == nil && status.Node == id {
 				contact := time.Duration(status.Contact) * time.Millisecond
 				if status.Contact < 0 {
 					contact = time.Hour // the node has never heard from a leader
@@ -224,11 +238,13 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 			defer mu.Unlock()
 
 			answers[id] = p
+			slowest = max(slowest, status.SlowestWrite)
 		})
 	}
 
 	wg.Wait()
 	maps.Copy(v.progress, answers)
+	v.c.disks.slowest.Store(slowest)
 }
 
 // act carries out one action.
@@ -248,7 +264,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 		ctx = context.WithoutCancel(ctx) // the transfer itself cancels ctx, before the new leader is known
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, actTimeout)
+	ctx, cancel := v.c.withCommits(ctx, actTimeout, 2)
 	defer cancel()
 
 	var err error

@@ -67,3 +67,15 @@ func (g *Grantor) ResetSilence(now int64) {
 
 	g.resetAt = g.listen(now)
 }
+
+// Hear ends the silence of a member that is running, but cannot ask for a lease yet.
+func (g *Grantor) Hear(m *ownership.Member, now int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.leading {
+		r := g.recordOf(m, now)
+		r.listened = g.listen(now)
+		g.records[m.Node] = r
+	}
+}

@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/base/clock"
+)
+
+const (
+	slowWrite    = 100 * time.Millisecond // the fixed timeouts cover faster writes to the Raft log
+	slowestWrite = 10 * time.Second       // slower writes extend no timeout further
+
+	// The most writes between a proposal and its effect on a follower. The leader and the follower
+	// each write the entry, and may be busy with another write when they get it and when it commits.
+	writesPerCommit = 6
+	maxAllowance    = writesPerCommit * slowestWrite
+
+	remeasureEvery = 2 * time.Second // interval between checks whether a slow disk has recovered
+)
+
+// disks tracks how long writes to the Raft log take in the cluster. The leader collects the times with its polls,
+// and passes the longest on with its leases and its status.
+type disks struct {
+	store   *consensus.Store
+	slowest atomic.Int64 // in milliseconds, as the leader last reported it
+}
+
+// DiskAllowance returns the time that slow disks may currently add to a change of the table, or 0 while all are fast.
+// Add it to every timeout that covers such a change.
+func (c *Cluster) DiskAllowance() time.Duration {
+	write := max(c.disks.own(), time.Duration(c.disks.slowest.Load())*time.Millisecond)
+	if write < slowWrite {
+		return 0
+	}
+
+	return min(writesPerCommit*write, maxAllowance)
+}
+
+// withCommits returns a context for an operation that takes at most timeout on fast disks, and waits for a number of
+// commits in sequence.
+func (c *Cluster) withCommits(ctx context.Context, timeout time.Duration, commits int) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, timeout+time.Duration(commits)*c.DiskAllowance())
+}
+
+// electionLimit returns the time without a leader after which the quorum is presumably lost.
+func (c *Cluster) electionLimit() time.Duration { return leaderlessAfter + c.DiskAllowance() }
+
+// own returns the duration of this node's writes, including a pending one.
+func (d *disks) own() time.Duration { return max(d.store.WriteTime()) }
+
+// reported returns the duration of this node's completed writes in milliseconds, or 0 if it has stalled: peers
+// should not wait longer for a disk that makes no progress.
+func (d *disks) reported() int64 {
+	recent, pending := d.store.WriteTime()
+	if pending > consensus.StallLimit+writesPerCommit*recent {
+		return 0
+	}
+
+	return recent.Milliseconds()
+}
+
+// remeasure probes a slow disk until ctx is done, because an idle cluster would not notice its recovery.
+func (d *disks) remeasure(ctx context.Context) {
+	for d.store.Durable() && clock.Pause(ctx, remeasureEvery) {
+		if recent, pending := d.store.WriteTime(); recent >= slowWrite && pending == 0 {
+			_, _ = d.store.Probe(ctx) // the store itself reports a failure
+		}
+	}
+}
+
+// diskBody answers opProbeDisk. It is part of the wire format.
+type diskBody struct {
+	Write int64 `msgpack:"w"` // milliseconds
+}
+
+var opProbeDisk = op[struct{}, diskBody]{code: codeProbeDisk, decode: ignoreBody}
+
+// serveProbe handles opProbeDisk.
+func (d *disks) serveProbe(ctx context.Context, _ segue.NodeID, _ *struct{}) (*diskBody, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	took, err := d.store.Probe(ctx)
+
+	return &diskBody{Write: took.Milliseconds()}, err
+}
+
+// probeDisk returns how long a write takes on another node. Segue 0.5.0 and earlier cannot tell, and cannot lead on a
+// slow disk, so such a node counts as faster only if this node's write has exceeded slowestWrite.
+func (c *Cluster) probeDisk(ctx context.Context, id segue.NodeID) (time.Duration, error) {
+	b, err := opProbeDisk.ask(ctx, c, id, &struct{}{})
+	if _, pending := c.store.WriteTime(); errors.Is(err, segue.ErrUnsupported) && pending > slowestWrite {
+		return 0, nil
+	}
+
+	return time.Duration(b.Write) * time.Millisecond, err
+}
