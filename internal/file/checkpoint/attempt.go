@@ -24,13 +24,13 @@ func (d *Dir) attemptPath(inc segue.Incarnation) string {
 // receive shards until [Dir.EndRestore] has succeeded.
 func (d *Dir) BeginRestore(inc segue.Incarnation) bool {
 	d.mu.Lock()
-	defer d.mu.Unlock()
+	found := len(d.files) > 0
+	d.restoring = found
+	d.mu.Unlock()
 
-	if len(d.files) == 0 {
+	if !found {
 		return false
 	}
-
-	d.restoring = true
 
 	if err := errors.Join(os.WriteFile(d.attemptPath(inc), nil, 0o600), fsync.Dir(d.path)); err != nil {
 		d.log.Warn("failed to record the start of a restore; it cannot be repeated after a crash", "err", err)
@@ -41,10 +41,7 @@ func (d *Dir) BeginRestore(inc segue.Incarnation) bool {
 
 // EndRestore records that the incarnation may serve from now on.
 func (d *Dir) EndRestore(inc segue.Incarnation) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	if err := d.forgetAttempt(inc); err != nil {
+	if err := errors.Join(d.forgetAttempt(inc), fsync.Dir(d.path)); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
 
@@ -53,6 +50,8 @@ func (d *Dir) EndRestore(inc segue.Incarnation) error {
 
 // Decoded reports that the node has survived decoding the restored processes. No file becomes used before that.
 func (d *Dir) Decoded() {
+	defer d.liftGuard()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -65,7 +64,7 @@ func (d *Dir) forgetAttempt(inc segue.Incarnation) error {
 		return err
 	}
 
-	return fsync.Dir(d.path)
+	return nil
 }
 
 // Inherit keeps a saved shard current if its writer was the owner or that owner's former mirror, and all owners since

@@ -30,7 +30,9 @@ type Dir struct {
 	node segue.NodeID
 	log  *slog.Logger
 
-	mu     sync.Mutex // guards the fields below
+	guarding chan struct{} // holds a token during a call of guard
+
+	mu     sync.Mutex // guards the fields below; never held during a sync, because lease renewals need it
 	files  []*file    // not used yet, oldest first
 	used   []Used
 	sealed bool // the node is stopping: no file becomes used any more
@@ -62,7 +64,7 @@ func (f *file) holder(id segue.ShardID) segue.Incarnation { return cmp.Or(f.heir
 //
 // Each file may be as large as the node's memory, so only the records of the latest are kept. See [Dir.LoadEarlier].
 func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
-	d := &Dir{path: path, node: node, log: log}
+	d := &Dir{path: path, node: node, log: log, guarding: make(chan struct{}, 1)}
 	if path == "" {
 		return d, nil
 	}
@@ -234,6 +236,8 @@ func (d *Dir) Pending() map[segue.ShardID]Shard {
 // Regroup calls move with the pending shards of each checkpoint. The function may move processes between shards,
 // for example those that were quarantined after the checkpoint was written.
 func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
+	defer d.liftGuard()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -247,6 +251,8 @@ func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
 // Resolve records that a shard now has the given owner. Each saved copy of the shard that this owner did not write
 // stops being pending, and the newest such copy is returned. It deletes nothing.
 func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) {
+	defer d.liftGuard()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -270,6 +276,8 @@ func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) 
 // Guard sets the function that keeps Segue 0.1.0 from starting in the directory while a checkpoint exists. That
 // version cannot read the file, so the cluster would continue without the saved shards.
 func (d *Dir) Guard(set func(needed bool) error) {
+	defer d.liftGuard()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -277,16 +285,33 @@ func (d *Dir) Guard(set func(needed bool) error) {
 	d.prune()
 }
 
+// liftGuard clears the guard once all checkpoints are used.
+func (d *Dir) liftGuard() {
+	d.mu.Lock()
+	lift := d.guarded && !d.sealed && !d.restoring && len(d.files) == 0
+	d.guarded = d.guarded && !lift
+	d.mu.Unlock()
+
+	if lift {
+		d.setGuard(false)
+	}
+}
+
 // setGuard calls the function given to [Dir.Guard]. A failure is only logged, so that it cannot prevent the
-// checkpoint from being written. The lock is held.
+// checkpoint from being written.
 func (d *Dir) setGuard(needed bool) {
-	if d.guard == nil {
+	d.guarding <- struct{}{}
+	defer func() { <-d.guarding }()
+
+	d.mu.Lock()
+	guard, sealed := d.guard, d.sealed
+	d.mu.Unlock()
+
+	if guard == nil || (sealed && !needed) {
 		return
 	}
 
-	d.guarded = needed
-
-	if err := d.guard(needed); err != nil {
+	if err := guard(needed); err != nil {
 		d.log.Warn("failed to record whether the data directory has a checkpoint", "err", err)
 	}
 }
@@ -315,10 +340,6 @@ func (d *Dir) prune() {
 	}
 
 	d.attempts = slices.DeleteFunc(d.attempts, func(inc segue.Incarnation) bool { return d.forgetAttempt(inc) == nil })
-
-	if d.guarded {
-		d.setGuard(false)
-	}
 }
 
 // Seal keeps all files from now on. It must precede [Dir.Write].
@@ -358,9 +379,6 @@ func (d *Dir) Write(inc segue.Incarnation, shards iter.Seq2[Shard, error]) error
 		}
 
 		if !empty { // set the guard before the file is renamed into place
-			d.mu.Lock()
-			defer d.mu.Unlock()
-
 			d.setGuard(true)
 		}
 	})

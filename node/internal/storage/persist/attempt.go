@@ -61,7 +61,7 @@ func (r *Restorer) Finish(ctx context.Context, lc *lifecycle.State) error {
 		return nil
 	}
 
-	for left, since := -1, time.Now(); left != 0 && time.Since(since) < restoreStall; {
+	for left, since := -1, time.Now(); left != 0 && time.Since(since) < restoreStall+lc.Cluster.DiskAllowance(); {
 		if !clock.Pause(ctx, settleEvery) {
 			return nil
 		}
