@@ -109,3 +109,6 @@ func (t Terms) NoLeader() string {
 	return "; if most of the voting pods are gone for good, choose a pod that is left of the cluster and run " +
 		t.kubectl("exec POD -- /segue raft recover") + ", or the same through a port-forward to 7950"
 }
+
+// SlowDisks explains an outage that slow writes to the Raft log prolong.
+const SlowDisks = "slow disks delay elections and takeovers; check the volumes of the data directories"

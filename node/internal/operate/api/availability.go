@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/internal/text/remedy"
 )
 
 // checkAvailability adds the faults to a status that its shard counts do not show.
@@ -23,6 +24,10 @@ func checkAvailability(s *admin.Status, c *cluster.Cluster) {
 	for _, owner := range slices.Sorted(maps.Keys(unserved)) {
 		worsen(s, admin.Unavailable, nextMembers, fmt.Sprintf("%s not served: owner %s is stopped, unreachable or without a lease",
 			phrase.Plural(unserved[owner], "shard is", "shards are"), owner))
+	}
+
+	if s.Health == admin.Unavailable && c.DiskAllowance() >= cluster.DefaultLease {
+		worsen(s, admin.Unavailable, "", remedy.SlowDisks)
 	}
 
 	for _, name := range c.StalledPeers() {

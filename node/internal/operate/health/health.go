@@ -147,6 +147,8 @@ func (h *Checker) leased() error {
 	switch {
 	case !had:
 		return errNoLease
+	case since >= maxUnleased && since < h.Cluster.DiskAllowance():
+		return fmt.Errorf("no lease for %v: %s", since.Round(time.Second), remedy.SlowDisks)
 	case since >= maxUnleased:
 		return fmt.Errorf("no lease for %v: this node cannot reach the leader, or the cluster has none; see segue members%s",
 			since.Round(time.Second), h.Terms.NoLeader())
