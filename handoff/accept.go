@@ -115,7 +115,7 @@ func decodeHello(t wire.FrameType, payload []byte, shards int) (frame.HelloBody,
 // ready waits until the local log shows the session, and negotiates the encoding of processes. If the negotiation
 // fails, it sends the reason to the source.
 func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello frame.HelloBody) error {
-	wait, cancel := context.WithTimeout(ctx, d.cfg.OpenTimeout)
+	wait, cancel := context.WithTimeout(ctx, d.cfg.OpenTimeout+d.cfg.DiskAllowance())
 	defer cancel()
 
 	why := ""

@@ -132,8 +132,8 @@ type pendingConfirm struct {
 const confirmChecks = 5
 
 // expectConfirm notes that the mirror at the other end has to confirm a frame, and calls late if the confirmation
-// is overdue. The limit is patience, plus patience again for each [MaxRecord] bytes of size.
-func (s *stream) expectConfirm(shard segue.ShardID, size int, patience time.Duration, late func()) {
+// is overdue. The limit is [Config].Confirm, plus as much again for each [MaxRecord] bytes of size.
+func (s *stream) expectConfirm(shard segue.ShardID, size int, cfg *Config, late func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -143,7 +143,7 @@ func (s *stream) expectConfirm(shard segue.ShardID, size int, patience time.Dura
 	if !s.watched {
 		s.watched = true
 
-		time.AfterFunc(patience/confirmChecks, func() { s.watch(patience/confirmChecks, late) })
+		time.AfterFunc(cfg.Confirm/confirmChecks, func() { s.watch(cfg, late) })
 	}
 }
 
@@ -176,7 +176,12 @@ func (s *stream) awaitsConfirm() bool {
 }
 
 // watch periodically checks the oldest pending confirmation, and calls late if it is overdue.
-func (s *stream) watch(every time.Duration, late func()) {
+func (s *stream) watch(cfg *Config, late func()) {
+	every, limit := max(cfg.Confirm/confirmChecks, 1), confirmChecks
+	if cfg.Journal != nil { // a confirmation may wait for the mirror's store
+		limit += int(cfg.DiskAllowance() / every)
+	}
+
 	s.mu.Lock()
 
 	overdue := false
@@ -184,11 +189,11 @@ func (s *stream) watch(every time.Duration, late func()) {
 
 	if s.watched {
 		s.owed[0].checks++
-		overdue = s.owed[0].checks >= confirmChecks
+		overdue = s.owed[0].checks >= limit
 	}
 
 	if s.watched && !overdue {
-		time.AfterFunc(every, func() { s.watch(every, late) })
+		time.AfterFunc(every, func() { s.watch(cfg, late) })
 	}
 
 	s.mu.Unlock()

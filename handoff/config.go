@@ -101,6 +101,9 @@ type Config struct {
 	// Backoff is the delay before a shard is retried with the same target after an Abort. It
 	// doubles, up to 8 times this value. Default 1 s.
 	Backoff time.Duration
+	// DiskAllowance returns the time that slow disks may currently add to a step. It extends OpenTimeout and, with a
+	// Journal, Confirm. It must not block. Default: none.
+	DiskAllowance func() time.Duration
 
 	// Logger receives one record per session and shard. Default: discard.
 	Logger *slog.Logger
@@ -209,6 +212,10 @@ func (c Config) withDefaults() Config {
 		if *d.field == 0 {
 			*d.field = d.value
 		}
+	}
+
+	if c.DiskAllowance == nil {
+		c.DiskAllowance = func() time.Duration { return 0 }
 	}
 
 	if c.Logger == nil {

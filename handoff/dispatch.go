@@ -162,7 +162,7 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 			mirror = r.Session().To
 		}
 
-		l.expectConfirm(s.shard, frame.Size(e.Frame), d.cfg.Confirm, func() { d.mirrorLost(mirror) })
+		l.expectConfirm(s.shard, frame.Size(e.Frame), &d.cfg, func() { d.mirrorLost(mirror) })
 	}
 
 	l.send(e.Frame)

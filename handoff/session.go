@@ -178,7 +178,7 @@ func (x *session) run(ctx context.Context, epochs []ShardEpoch) {
 
 // establish opens the session and its stream.
 func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
-	ctx, cancel := context.WithTimeout(ctx, x.d.cfg.OpenTimeout)
+	ctx, cancel := context.WithTimeout(ctx, x.d.cfg.OpenTimeout+x.d.cfg.DiskAllowance())
 	defer cancel()
 
 	opened, err := x.propose(ctx, epochs)
@@ -192,19 +192,17 @@ func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
 		return err
 	}
 
+	hellos, err := x.hellos(ctx) // before the dial, because the target does not wait long for HELLO
+	if err != nil || len(hellos) == 0 {
+		return err
+	}
+
 	conn, err := x.d.cfg.Dial(ctx, x.to.Node)
 	if err != nil {
 		return err // the error already names the peer
 	}
 
-	hellos, err := x.hellos(ctx)
-	if err == nil && len(hellos) > 0 {
-		err = x.greet(ctx, conn, hellos)
-	} else {
-		_ = conn.Close()
-	}
-
-	return err
+	return x.greet(ctx, conn, hellos)
 }
 
 // propose asks Raft to open the session, retries until the outcome is known, and reports for which shards it is

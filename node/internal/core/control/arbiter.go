@@ -82,9 +82,13 @@ func (a *Arbiter) Abort(ctx context.Context, s segue.SessionID, shards []segue.S
 
 // OutOfSync implements [handoff.Arbiter].
 func (a *Arbiter) OutOfSync(ctx context.Context, s segue.SessionID, shards []segue.ShardID) error {
-	_, err := a.Cluster.Propose(ctx, ownership.OutOfSync{Session: s, Shards: shards})
+	r, err := a.Cluster.Propose(ctx, ownership.OutOfSync{Session: s, Shards: shards})
+	if err != nil {
+		return err
+	}
 
-	return err
+	// The driver repeats the proposal until the local log has it, which would flood a log that lags behind.
+	return a.Cluster.Until(ctx, func(t *ownership.Table) bool { return t.Index >= r.Index })
 }
 
 // Quarantine implements [handoff.Arbiter].

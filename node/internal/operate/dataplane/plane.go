@@ -79,7 +79,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 
 	cfg := handoff.Config{
 		Self: self, Shards: dp.Cluster.Shards(), Host: dp.Host, Packer: dp.Host,
-		Arbiter: arbiter, Switcher: arbiter, Announce: arbiter.Announce,
+		Arbiter: arbiter, Switcher: arbiter, Announce: arbiter.Announce, DiskAllowance: dp.Cluster.DiskAllowance,
 		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
 			return dp.Cluster.Dial(ctx, id, transport.Handoff)
 		},
@@ -109,6 +109,8 @@ func (dp *Plane) Run(ctx context.Context) error {
 		cfg.AdmitMirrored = func(kindName string) error {
 			return cmp.Or(dp.Writer.Reserve.AdmitMirrored(kindName), dp.Memory.AdmitMirrored())
 		}
+		// The store notices a slow disk before the Raft log does.
+		cfg.DiskAllowance = func() time.Duration { return max(dp.Cluster.DiskAllowance(), 2*dp.Writer.Lag()) }
 		cfg.Admit = func(bytes uint64) error {
 			return cmp.Or(dp.Writer.Fault(), dp.Writer.Reserve.AdmitShard(), dp.Memory.AdmitState(bytes))
 		}

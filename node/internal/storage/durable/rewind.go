@@ -153,7 +153,7 @@ func (w *Writer) AwaitRepairs(ctx context.Context) {
 // Retire checks the store once more and records this node's last position, which the new owners
 // of its shards rely on.
 func (w *Writer) Retire(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retireTimeout+w.Cluster.DiskAllowance())
 	defer cancel()
 
 	if !w.verified() {
