@@ -39,6 +39,8 @@ type setup struct {
 	// kinds has the options of each kind. Default: one kind without options.
 	kinds map[string][]node.KindOption
 	extra []node.Kind // further kinds, which are not counters
+
+	adjust func(*site, *node.Config) // optional; called before each start of a node
 }
 
 // A site is a running setup.
@@ -139,6 +141,10 @@ func (s *site) launch(cfg node.Config) *testcluster.Node {
 
 	if s.shared && cfg.Durability == node.DurabilityAsync {
 		cfg.Store = slowStore{cfg.Store}
+	}
+
+	if s.adjust != nil {
+		s.adjust(s, &cfg)
 	}
 
 	n := s.Launch(cfg)

@@ -18,11 +18,11 @@ const (
 	reserveBytes = 128 << 20
 )
 
-// A volume gives a simulated disk the free space that a step sets.
+// A volume gives a simulated disk the free space and the speed that a step sets.
 type volume struct {
 	store.Store
 
-	filled *atomic.Int64
+	filled, syncDelay *atomic.Int64
 }
 
 func (v volume) Space() diskstore.Space {

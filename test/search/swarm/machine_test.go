@@ -43,6 +43,8 @@ type machine struct {
 	memory  atomic.Uint64 // the percentage of memory in use; 0 for no limit
 	skew    atomic.Int64  // how far its wall clock is ahead, in nanoseconds
 
+	syncDelay atomic.Int64 // added to each sync, in nanoseconds
+
 	locks        memnet.Locks
 	offlineSince time.Time
 	misconfigure func(*node.Config) // nil without a mistake
@@ -197,7 +199,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	case m.release.storage == shared:
 		cfg.Store = connection{w.database.Open(), &m.offline}
 	case m.release.storage == embedded && !w.Files:
-		cfg.Store = volume{m.disk.Open(), &m.filled}
+		cfg.Store = volume{m.disk.Open(), &m.filled, &m.syncDelay}
 	}
 
 	w.governMemory(m, &cfg)
@@ -230,6 +232,7 @@ func (w *world) boot(m *machine) {
 
 	w.notef("%s starts", m)
 	m.run = r
+	w.delayLog(m, r)
 	w.publish()
 }
 

@@ -47,7 +47,7 @@ func TestSwarm(t *testing.T) {
 		p = withNetworkMistakes(p)
 		p = withRetainedCopy(p)
 		p = withMemoryPressure(p)
-		p = withClockSkew(p)
+		p = withSlowDisks(withClockSkew(p))
 		p = withSuccessors(withFullStop(withFailover(p)))
 		p = withVersions(p) // last, because no later release would keep its schemas
 
