@@ -163,12 +163,11 @@ func TestDiskStalls(t *testing.T) {
 					}()
 
 					leaderOf(t, rest...)
+					wantErr(t, "Propose with a disk that stalls", <-outcome, segue.ErrOutcomeUnknown)
 
 					if took := time.Since(began); took > consensus.StallLimit {
-						t.Errorf("another node leads after %v, want it before leases end", took)
+						t.Errorf("another node leads, and the proposal ends, after %v, want it before leases end", took)
 					}
-
-					wantErr(t, "Propose with a disk that stalls", <-outcome, segue.ErrOutcomeUnknown)
 				}
 
 				propose(t, leaderOf(t, rest...), 10, 10)

@@ -148,6 +148,8 @@ func wait[T any](ctx context.Context, r *Raft, fn func() (T, error)) (T, error) 
 	select {
 	case out := <-ended:
 		return out.value, out.err
+	case <-r.deposed.next():
+		return zero, fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, raft.ErrLeadershipLost)
 	case <-r.cfg.Store.failed(): // raft may never answer
 		return zero, fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, r.cfg.Store.failure())
 	case <-ctx.Done():

@@ -19,6 +19,7 @@ type Raft struct {
 	self         segue.NodeID
 	fsm          *fsm
 	leaderSignal changeSignal // signals a change of the leader or of this node's state
+	deposed      changeSignal // signals that another node leads, while Raft waits for the disk and cannot end the pending calls
 
 	away  sync.Map // keys are the followers that this leader cannot reach
 	newer atomic.Pointer[termLeader]
@@ -152,6 +153,7 @@ func (r *Raft) depose(rpc raft.RPC) bool {
 	select {
 	case r.inbox <- rpc:
 	case <-time.After(stallStep):
+		r.deposed.broadcast()
 		rpc.Respond(&raft.AppendEntriesResponse{Term: a.Term}, nil)
 	}
 
