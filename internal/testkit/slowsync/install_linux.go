@@ -89,7 +89,7 @@ func supervise(listener uintptr, file string) {
 // awaitDelay sleeps for the time in file. A missing file means no delay.
 func awaitDelay(file string) {
 	for began := time.Now(); ; {
-		text, _ := os.ReadFile(file)
+		text, _ := os.ReadFile(file) //nolint:gosec // the test has chosen the path
 		delay, _ := time.ParseDuration(string(text))
 
 		left := delay - time.Since(began)
@@ -97,13 +97,13 @@ func awaitDelay(file string) {
 			return
 		}
 
-		time.Sleep(min(left, rereadEvery))
+		<-time.After(min(left, rereadEvery))
 	}
 }
 
 // control makes a system call whose third argument is a structure.
 func control[T any](call, first, second uintptr, third *T) (uintptr, error) {
-	result, _, errno := unix.Syscall(call, first, second, uintptr(unsafe.Pointer(third)))
+	result, _, errno := unix.Syscall(call, first, second, uintptr(unsafe.Pointer(third))) //nolint:gosec // the kernel needs the address
 	if errno != 0 {
 		return 0, errno
 	}
