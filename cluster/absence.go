@@ -139,11 +139,13 @@ func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody)
 
 		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
 		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
-		// suspended may still be waiting for another node to take over its vote. And if no other host has a lease,
-		// all hosts may be stopping; the leader after their restart may run Segue 0.1.0, which would reassign the
+		// suspended, or is in contact, may still be waiting for another node to take over its vote. And if no other host has a
+		// lease, all hosts may be stopping; the leader after their restart may run Segue 0.1.0, which would reassign the
 		// shards of a fenced node.
 		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
-		if m.Start == b.Start && (!votes || m.Suspended) && len(others) > 0 && !succession.OwnerInDoubt(t, c.evidence(t), b.Node, true) {
+		resigning := votes && (!m.Suspended || c.leases.InContact(&m, c.cfg.Clock()))
+
+		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, c.evidence(t), b.Node, true) {
 			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
 		}
 

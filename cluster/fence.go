@@ -38,6 +38,12 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 		return nil, err
 	}
 
+	if _, ends := c.endsSource(cmd); !ends { // a duplicate must not block sessions for two more commits
+		done()
+
+		return func() {}, nil
+	}
+
 	// An Open whose proposer stopped waiting may not have been applied yet.
 	err = c.raft.Barrier(ctx)
 	if err == nil {

@@ -48,17 +48,21 @@ func (c *Cluster) Remaining() (members, hosts int) {
 // A sole voter commits a promotion alone. A nonvoter that failed to resign may therefore have a vote and not know it.
 func (c *Cluster) StrandsMembers() bool {
 	servers, _, err := c.raft.Servers()
-	voters := 0
+	voters, others := 0, 0
 
 	for _, s := range servers {
 		if s.Voter {
 			voters++
 		}
+
+		if s.Voter && s.ID != c.id && !c.record(s.ID).Fenced {
+			others++
+		}
 	}
 
 	members, _ := c.Remaining()
 
-	needed := voters <= 2 && c.votes(c.id)
+	needed := others <= voters/2 && c.votes(c.id)
 	mayBeNeeded := voters == 1 && c.inRaft(c.id) && c.resignFailed.Load()
 
 	return err == nil && (needed || mayBeNeeded) && (members > 0 || c.cutOff.Load())
@@ -71,7 +75,7 @@ func (c *Cluster) StrandsMembers() bool {
 func (c *Cluster) Resign(ctx context.Context) error {
 	c.resigned.Store(true)
 
-	ctx, cancel := c.withCommits(ctx, resignTimeout, fenceCommits)
+	ctx, cancel := c.withCommits(ctx, resignTimeout, 2*ownership.MaxVoters) // all voters may need a replacement
 	defer cancel()
 
 	for led := time.Now(); ; {
@@ -81,7 +85,8 @@ func (c *Cluster) Resign(ctx context.Context) error {
 
 		leader, err := c.findLeader(ctx)
 		if err == nil {
-			led, err = time.Now(), c.resignTo(ctx, leader)
+			err = c.resignTo(ctx, leader)
+			led = time.Now() // the request may have waited for several commits
 		}
 
 		if err == nil {

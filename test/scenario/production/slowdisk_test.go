@@ -266,6 +266,27 @@ func TestRestartFromCheckpointsOnSlowDisks(t *testing.T) {
 	})
 }
 
+// The drains time out, so all voters write checkpoints and are suspended before they have passed on their votes.
+func TestVotesOutlastDrainsOnSlowDisks(t *testing.T) {
+	t.Parallel()
+
+	withDisks(t, "all", setup{machines: "abc", release: "1.0.0", flags: slowFlags + " --drain-timeout 5s"}, 0, func(s slowSite) {
+		old := s.Nodes()
+		s.WaitReady(s.deploy("next", 0)...)
+		s.slow(700*time.Millisecond, old...)
+		_ = s.Stop(old...) // shards may stay in the checkpoints
+		s.expectNoLog("failed to announce the stop", "it has not returned")
+		s.slow(0, old...)
+		s.Advance(5 * time.Second)
+
+		if status := s.status(); status.Leader == "" {
+			s.t.Errorf("the remaining nodes have no leader: %q", status.Reasons)
+		}
+
+		s.restart(old...)
+	})
+}
+
 func TestFormAndDeployOnSlowDisks(t *testing.T) {
 	t.Parallel()
 
