@@ -3,10 +3,14 @@
 package distance_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/base/runqueue"
 )
 
 func (s site) rehearse(trips, documents int) (r admin.Rehearsal) {
@@ -69,6 +73,37 @@ func TestOverlappingBatchesTellNoiseFromDifferences(t *testing.T) {
 
 		if len(found) != 1 || found["reply.Bytes"] != documents {
 			t.Errorf("the differences are %v, want only reply.Bytes, in all %d processes", found, documents)
+		}
+	})
+}
+
+// A target whose scheduler has a long queue does not convert all overlapping batches at once.
+func TestRehearsalYieldsOnABusyTarget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const documents = 200
+
+		var running, most atomic.Int64
+
+		next := release("1.1.0", plain, schema.Validate(func(document) error {
+			most.Store(max(most.Load(), running.Add(1)))
+			defer running.Add(-1)
+
+			time.Sleep(5 * time.Millisecond)
+
+			return nil
+		}))
+		next.Name = "busy"
+
+		s := newSite(t, 3, release("1.0.0", plain))
+		s.Host(next.Name).RunQueue = func() runqueue.Reading { return runqueue.Reading{Procs: 1, Runnable: 100, Delay: time.Second} }
+
+		callEach(s, documents, fill{10})
+		s.Start(next)
+		s.rehearse(200, documents)
+
+		if got := most.Load(); got == 0 || got > 2 {
+			t.Errorf("the target checked %d states at once, want one conversion and at most one replay", got)
 		}
 	})
 }

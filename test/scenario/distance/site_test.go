@@ -39,8 +39,8 @@ func noisy(off int) func(*document) summary {
 	return func(d *document) summary { return summary{len(d.Content) + off, time.Now().Unix(), rand.N(2) == 0} }
 }
 
-func release(name string, summarize func(*document) summary) node.Config {
-	kind := node.NewKind(schema.MustDefine[document]("document", 1), node.Mirrors(1),
+func release(name string, summarize func(*document) summary, checks ...schema.Part) node.Config {
+	kind := node.NewKind(schema.MustDefine[document]("document", 1, checks...), node.Mirrors(1),
 		node.On("fill", func(_ *node.Turn, d *document, m fill) (struct{}, error) {
 			d.Content = make([]byte, m.Bytes)
 

@@ -75,7 +75,7 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 			return nil, err
 		}
 
-		a.Results = append(a.Results, dryRun(pf.Images, r, source))
+		pf.dryRuns.Do(nil, func() { a.Results = append(a.Results, dryRun(pf.Images, r, source)) })
 	}
 
 	return a, nil

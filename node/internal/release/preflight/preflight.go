@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/base/throttle"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -62,14 +63,15 @@ type Checker struct {
 
 	cleared    clearedShards
 	budget     replayBudget
-	unmeasured atomic.Int64  // processes that size scans have yet to visit
-	rehearsing chan struct{} // lets one [slice] run at a time
-	waiting    atomic.Int32  // requests that wait for rehearsing
+	unmeasured atomic.Int64    // processes that size scans have yet to visit
+	rehearsing chan struct{}   // lets one [slice] run at a time
+	waiting    atomic.Int32    // requests that wait for rehearsing
+	dryRuns    *throttle.Slots // limits the conversions for all owners together
 }
 
 // NewChecker returns an idle checker.
 func NewChecker(cfg Config) *Checker {
-	return &Checker{Config: cfg, rehearsing: make(chan struct{}, 1)}
+	return &Checker{Config: cfg, rehearsing: make(chan struct{}, 1), dryRuns: cfg.Memory.Processors.Slots(memlimit.Background)}
 }
 
 // Check refuses a rollout, before anything moves, if a kind cannot be converted from the current hosts to the
