@@ -183,7 +183,7 @@ surroundings: ## run nodes with broken logs, signals, removed directories, no fi
 	$(GO) test -tags e2e -count=1 -timeout=8m -parallel=4 ./test/process/surroundings ./test/process/memorycap
 
 .PHONY: overload
-overload: ## flood, kill and replace nodes under a memory limit, as drawn from SEED; Linux only
+overload: ## flood, kill and replace nodes under limits of memory and CPU, slow syncs and latency, as drawn from SEED; Linux only
 	$(GO) test -tags e2e -count=1 -timeout=14m -parallel=4 ./test/process/overload -args -seed $(SEED)
 
 .PHONY: passivation

@@ -63,7 +63,7 @@ func (w *world) form() {
 	w.awaitReady()
 }
 
-// start starts a node, with GOMEMLIMIT set as the Helm chart sets it.
+// start starts a node, with GOMEMLIMIT set as a node in a container derives it.
 func (w *world) start(n *fleet.Node, release string, flags ...string) {
 	var seeds []string
 
