@@ -23,7 +23,7 @@ type campaigner struct {
 type candidacy struct {
 	term    uint64
 	ownVote func() error // returns once this node's vote is on disk
-	opposed atomic.Bool  // a voter has refused, so the vote may be split and waiting could delay the next election
+	closed  atomic.Bool  // waiting could delay the next election: a voter has refused, or Raft has stopped counting
 }
 
 // requestVote returns the response of a voter, but not before this node's own vote is on disk.
@@ -31,16 +31,16 @@ func (c *campaigner) requestVote(
 	id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	run := c.candidacyIn(args.Term)
-	awaited := func() bool { return c.r.campaigns(run.term) && !run.opposed.Load() && c.link.reaches(to) }
+	open := func() bool { return c.r.campaigns(run.term) && !run.closed.Load() }
 
-	stop := c.extendWhile(run.term, awaited)
+	stop := c.extendWhile(run.term, func() bool { return open() && c.link.reaches(to) })
 
 	var err error
 
+	// Every failed request is repeated, because a stalled voter may keep the election open without ever voting.
 	for began, again := time.Now(), true; again; { // a voter repeats its vote
-		sent := time.Now()
 		err = c.trans.RequestVote(id, to, args, resp)
-		again = timedOut(sent, err) && time.Since(began) < LongStallLimit && awaited()
+		again = err != nil && time.Since(began) < LongStallLimit && c.pause(redialInterval) && open()
 	}
 
 	stop()
@@ -50,12 +50,32 @@ func (c *campaigner) requestVote(
 	}
 
 	if !resp.Granted {
-		run.opposed.Store(true)
+		run.closed.Store(true)
 
 		return nil
 	}
 
 	return run.ownVote()
+}
+
+// pause reports whether Raft still runs after a wait.
+func (c *campaigner) pause(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-c.link.stopped:
+		return false
+	}
+}
+
+// closeBefore closes the candidacy in an earlier term. Raft remains a candidate in that term during the next pre-vote.
+func (c *campaigner) closeBefore(term uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.current != nil && c.current.term < term {
+		c.current.closed.Store(true)
+	}
 }
 
 // candidacyIn returns the candidacy in a term. The first call starts the write of this node's vote.

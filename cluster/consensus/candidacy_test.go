@@ -78,3 +78,33 @@ func TestLateVotesElectNoSecondLeader(t *testing.T) {
 		stopAll(t, append(rest, p)...)
 	})
 }
+
+// The stalled voter is reachable, so the candidate keeps its election open. It needs the vote that it has missed.
+func TestCandidateAsksAgainWhileAVoterIsStalled(t *testing.T) {
+	for _, outage := range []time.Duration{time.Millisecond, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork()
+			stalled, rest := onDisk(t, n, open(t, t.TempDir()))
+			time.Sleep(time.Second)
+
+			held := make(chan struct{})
+
+			consensus.SetFault(stalled.store, func(string) error { <-held; return nil })
+			n.isolate(rest[1].ID())
+			must(t, rest[0].Campaign(t.Context(), rest[0].Term()))
+			time.Sleep(outage)
+			n.heal(rest[1].ID())
+
+			healed := time.Now()
+
+			leaderOf(t, rest...)
+
+			if took := time.Since(healed); took > 5*consensus.DefaultHeartbeat {
+				t.Errorf("after an outage of %v, two healthy voters had no leader for %v", outage, took)
+			}
+
+			close(held)
+			stopAll(t, append(rest, stalled)...)
+		})
+	}
+}

@@ -47,6 +47,15 @@ func (p *retryTransport) RequestVote(
 	return p.campaigner.requestVote(id, to, args, resp)
 }
 
+// RequestPreVote is called by raft before an election, on one goroutine for each voter.
+func (p *retryTransport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	p.campaigner.closeBefore(args.Term)
+
+	return p.NetworkTransport.RequestPreVote(id, to, args, resp)
+}
+
 // timedOut reports whether a request that was sent at the given time failed for lack of a response. The peer may be waiting
 // for its disk. Raft's codec does not preserve the type of the error.
 func timedOut(sent time.Time, err error) bool { return err != nil && time.Since(sent) >= ioTimeout }
