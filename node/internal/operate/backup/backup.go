@@ -9,13 +9,20 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
+
+// fetchBudget limits the offered records that a backup fetches or holds at a time. Their chunks share a connection with the
+// renewals of barriers and leases.
+const fetchBudget = 3 * bulk.ChunkSize
 
 // A run is the state of one backup on the node that coordinates it.
 type run struct {
@@ -26,11 +33,14 @@ type run struct {
 
 	losses losses // losses from before the backup began
 
+	fetching *semaphore.Weighted // see [fetchBudget]
+
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
 
-	distant   bool     // set before the first round
-	unbatched sync.Map // the owners that refuse [Request].Save, by node ID
+	distant   bool              // set before the first round
+	saves     chan *bulk.Window // likewise; holds the window for [Request].Save, except while a batch waits for room in it
+	unbatched sync.Map          // the owners that refuse [Request].Save, by node ID
 
 	mu     sync.Mutex // guards shards
 	shards []shardRun
@@ -60,13 +70,14 @@ func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*bac
 	defer fail(nil)
 
 	r := &run{
-		svc:     s,
-		cut:     newCut(s, header.ID),
-		ctx:     ctx,
-		fail:    fail,
-		losses:  lost,
-		writing: make(chan struct{}, 1),
-		shards:  make([]shardRun, s.Cluster.Shards()),
+		svc:      s,
+		cut:      newCut(s, header.ID),
+		ctx:      ctx,
+		fail:     fail,
+		losses:   lost,
+		fetching: semaphore.NewWeighted(fetchBudget),
+		writing:  make(chan struct{}, 1),
+		shards:   make([]shardRun, s.Cluster.Shards()),
 	}
 	if !acquire(ctx, func() bool { return s.current.CompareAndSwap(nil, r) }) {
 		return errRunning
@@ -202,6 +213,38 @@ func (r *run) copyOne(addr segue.Address, reply *operator.BackupReply) error {
 		return err
 	}
 
+	if reply == nil {
+		err := retry(r.ctx, func(ctx context.Context) (err error) {
+			reply, err = r.svc.query(ctx, addr, &operator.BackupQuery{})
+
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	if offer := reply.Saved.Offer; offer != nil {
+		cost := fetchCost(offer.Size)
+		if r.fetching.Acquire(r.ctx, cost) != nil {
+			return context.Cause(r.ctx)
+		}
+		defer r.fetching.Release(cost)
+	}
+
+	return r.write(addr, reply)
+}
+
+// fetchCost returns an offered record's share of [fetchBudget]. A fetch always has one chunk in flight, even on a congested
+// link. Large records cost more, which limits the coordinator's memory.
+func fetchCost(size int) int64 {
+	const heldPerByte = 8
+
+	return int64(min(max(min(size, bulk.ChunkSize), size/heldPerByte, 0), fetchBudget))
+}
+
+// write fetches the record of a reply and adds it to the backup.
+func (r *run) write(addr segue.Address, reply *operator.BackupReply) error {
 	p := backupfile.Process{Address: addr}
 
 	err := retry(r.ctx, func(ctx context.Context) (err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
@@ -23,6 +24,8 @@ const (
 	saveProcesses = 256
 	saveBytes     = 128 << 10
 	saveTime      = time.Second
+	// The requests for copies that run at a time on a congested link.
+	saveWidth = 4
 	// After each copy, an owner leaves twice the time that it took to calls, up to this limit.
 	saveRest = 5 * time.Millisecond
 )
@@ -41,6 +44,12 @@ type round struct {
 // process, which delays calls less.
 func (r *run) copyShards() error {
 	var shard segue.ShardID
+
+	w := r.svc.Peers.Window(r.ctx, saveWidth, r.svc.Peers.Hosts()...)
+	defer w.Stop()
+
+	r.saves = make(chan *bulk.Window, 1)
+	r.saves <- w
 
 	r.distant = r.svc.Peers.Lanes(r.ctx, parallel) >= distantLanes
 	next := &round{byOwner: map[segue.NodeID][]segue.Address{}}
@@ -112,7 +121,7 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 
 	for i, addr := range batch {
 		if len(saved) == 0 && !single {
-			a, err := ask(r.ctx, r.svc.Peers, owner, &Request{Save: names[i:]})
+			a, err := r.save(owner, names[i:])
 			single = err != nil
 
 			if err == nil {
@@ -133,6 +142,26 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 	}
 
 	return nil
+}
+
+// save asks an owner for copies once the link has room for them. A full link would delay the renewals of barriers and leases.
+func (r *run) save(owner segue.NodeID, names []string) (a *Response, _ error) {
+	done := make(chan error, 1)
+
+	w := <-r.saves
+	err := w.Go(saveBytes, func(ctx context.Context) (err error) {
+		a, err = ask(ctx, r.svc.Peers, owner, &Request{Save: names})
+		done <- err
+
+		return nil // an error would cancel the other requests
+	})
+	r.saves <- w
+
+	if err == nil {
+		err = <-done
+	}
+
+	return a, err
 }
 
 // serveSave copies the first of the processes, one at a time. It stops at an error, and after a copy that must be fetched.
