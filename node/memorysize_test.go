@@ -23,6 +23,7 @@ type (
 		Lines, Bytes, ReplyBytes int
 		To                       string
 	}
+	erasure    struct{ Lines int }
 	recital    struct{ Bytes int }
 	recitation struct {
 		Lines int
@@ -43,6 +44,11 @@ func scrollConfig(options ...node.KindOption) node.Config {
 
 			return recitation{len(s.Lines), strings.Repeat("x", m.ReplyBytes)}, nil
 		}),
+		node.On("erase", func(_ *node.Turn, s *scroll, m erasure) (recitation, error) {
+			s.Lines = s.Lines[m.Lines:]
+
+			return recitation{Lines: len(s.Lines)}, nil
+		}),
 		node.Query("recite", func(_ *node.Turn, s *scroll, m recital) (recitation, error) {
 			return recitation{len(s.Lines), strings.Repeat("x", m.Bytes)}, nil
 		}))...)}}
@@ -52,6 +58,14 @@ func (c *nodes) inscribe(n *testcluster.Node, key string, m inscription) {
 	c.tb.Helper()
 
 	if _, err := node.Call[recitation](c.ctx, n.Node, "scroll/"+key, m); err != nil {
+		c.tb.Fatal(err)
+	}
+}
+
+func (c *nodes) erase(n *testcluster.Node, key string, lines int) {
+	c.tb.Helper()
+
+	if _, err := node.Call[recitation](c.ctx, n.Node, "scroll/"+key, erasure{lines}); err != nil {
 		c.tb.Fatal(err)
 	}
 }
@@ -92,6 +106,48 @@ func TestOversizedProcessWaitsForAHigherLimit(t *testing.T) {
 
 		raised.Store(100 << 20)
 		c.Await("the messages are delivered", func() bool { return c.linesOf(n, "long") == 10 })
+		c.awaitHealth(admin.Healthy)
+	})
+}
+
+func TestOversizedProcessIsWritableUnlessItGrows(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var limit atomic.Uint64
+
+		cfg := scrollConfig(node.Snapshots())
+		cfg.Memory = func() (_, _ uint64) { return 0, limit.Load() }
+		c := newNodes(t, cfg)
+		n, line := c.Node(0), inscription{Lines: 1, Bytes: 32 << 10}
+
+		c.inscribe(n, "a", inscription{Lines: 40, Bytes: line.Bytes})
+		limit.Store(10 << 20)
+		c.Advance(time.Second)
+
+		for range 10 {
+			c.inscribe(n, "a", line)
+			c.erase(n, "a", 1)
+		}
+
+		var err error
+
+		for i := 0; i < 6 && err == nil; i++ {
+			_, err = node.Call[recitation](c.ctx, n.Node, "scroll/a", line)
+			c.erase(n, "a", 0)
+		}
+
+		fails(t, err, segue.ErrMemoryLimit, "scroll/a", "too large")
+		c.awaitHealth(admin.Degraded, "scroll/a", "too large")
+
+		first := n
+		n = c.Start(cfg)
+		c.MustStop(first)
+
+		_, err = node.Call[recitation](c.ctx, n.Node, "scroll/a", line)
+		fails(t, err, segue.ErrMemoryLimit, "scroll/a", "too large")
+
+		c.erase(n, "a", 5)
+		c.inscribe(n, "a", line)
 		c.awaitHealth(admin.Healthy)
 	})
 }

@@ -35,10 +35,10 @@ func (s Size) Large(limit uint64) bool {
 	return limit > 0 && s.Peak() > max(limit/largeFraction, minLarge)
 }
 
-// MaxPeak returns the largest [Size.Peak] that is still written. Another node with the same limit can take such a process.
+// MaxPeak returns the [Size.Peak] up to which a process may grow. Another node with the same limit can take such a process.
 func MaxPeak(limit uint64) uint64 { return limit / 100 * uint64(Low) }
 
-// Oversized reports whether the process must not be written on a node with the given limit.
+// Oversized reports whether the process must not keep growing on a node with the given limit.
 func (s Size) Oversized(limit uint64) bool { return s.Large(limit) && s.Peak() > MaxPeak(limit) }
 
 // A LargeWrite is a turn that may change a large process.
@@ -46,6 +46,7 @@ type LargeWrite struct {
 	Size
 
 	Copied bool // the turn encodes the state for a snapshot, another node or the store
+	Grows  bool // its handler has enlarged the process while that was oversized
 	// Drains is set for a timer or sent message of a process that is not growing. It runs even on a full node, because
 	// the backlog may be what fills that.
 	Drains bool
@@ -61,12 +62,12 @@ func (w LargeWrite) need() int64 {
 
 // Check returns why the write does not fit, given the bytes that other writes have reserved.
 func (w LargeWrite) Check(u Usage, reserved int64) error {
-	const remedy = `raise the memory limit, shrink the process with "segue processes put", or delete it`
+	const remedy = `raise the memory limit, trim the process, replace it with "segue processes put", or delete it`
 
 	switch {
-	case w.Oversized(u.Limit):
+	case w.Grows && w.Oversized(u.Limit):
 		return segue.FromCode(segue.ErrMemoryLimit.Code(), fmt.Sprintf(
-			"its state of %d MiB is too large to be copied safely within a memory limit of %d MiB; %s", w.Heap>>20, u.Limit>>20, remedy))
+			"its state of %d MiB is too large to keep growing within a memory limit of %d MiB; %s", w.Heap>>20, u.Limit>>20, remedy))
 	case u.plus(uint64(reserved+w.need())).Level() < Exhausted, w.Drains && (reserved == 0 || w.need() == 0):
 		return nil
 	}
@@ -88,7 +89,7 @@ func (g *Governor) AdmitLarge(w LargeWrite) (release func(), err error) {
 
 	release()
 
-	if w.Oversized(u.Limit) {
+	if w.Grows {
 		g.refusals.Add(1)
 	} else {
 		g.refusedTransient()

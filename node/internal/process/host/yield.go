@@ -78,6 +78,15 @@ func (p *process) function(e *handoff.Effect) (id kind.FuncID, ok bool) {
 	return k.LoadID, name == LoadMessage || e.Timer != "" // the timers in a record that is not parsed yet are unknown
 }
 
+// Message returns the name of the message that the turn handles, also if a timer carries it.
+func (x Process) Message() string {
+	if x.Effect.Timer != "" {
+		return (*process)(x.Entry).timerMessage(x.Effect.Timer)
+	}
+
+	return x.Effect.Request.Body.Name
+}
+
 // timerMessage returns the name of a timer's message, or "" if the timer is not set.
 func (p *process) timerMessage(id string) string {
 	p.mu.Lock()

@@ -18,7 +18,7 @@ const (
 	smallInterval = 128
 	largeInterval = 32
 
-	fullWeight  = 200 // the [host.Entry].Weight of the largest allowed process
+	fullWeight  = 200 // the [host.Entry].Weight from which a process is oversized
 	warnWeight  = fullWeight / 2
 	heavyWeight = fullWeight / 16 // from here, each write is measured while the node is short of memory
 )
@@ -67,7 +67,6 @@ func (l *Limiter) dueForWeighing(x host.Process, need host.Need) bool {
 
 // admitBySize judges a write by the size of its state.
 func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
-	e, k := x.Effect, x.Kind()
 	limit := l.memory.Limit()
 
 	size, exact := l.Unwritable.sizeOf(x)
@@ -75,17 +74,18 @@ func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
 		size = measure(x, sizeSamples)
 	}
 
-	if size.Large(limit) && deletes(k, &e.Request.Body) {
+	if size.Large(limit) && deletes(x.Kind(), &x.Effect.Request.Body) {
 		return done, nil
 	}
 
-	w := memlimit.LargeWrite{Size: size, Copied: e.Seal || e.Store || k.Snapshot || k.Mirrors > 0}
-	delivery := l.causeOf(x, host.NeedWrite) == memlimit.Delivery
-	w.Drains = delivery && weightOf(w.Size, limit) <= max(x.Weight, heavyWeight)
+	w, g := l.writeOf(x, size, limit), growthOf(&x.Content)
+	if !exact && (g.due(size, limit) || (w.Large(limit) && w.Check(l.memory.Usage(), 0) != nil)) {
+		w, exact = l.writeOf(x, measureAll(x), limit), true
+	}
 
-	if !exact && w.Large(limit) && w.Check(l.memory.Usage(), 0) != nil {
-		w.Size, exact = measureAll(x), true
-		w.Drains = delivery && weightOf(w.Size, limit) <= max(x.Weight, heavyWeight)
+	if exact {
+		g = g.next(x.Message(), w.Size, limit)
+		w.Grows = g.Added[g.Writer] > handlerAllowance
 	}
 
 	if w.Large(limit) {
@@ -94,6 +94,11 @@ func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
 
 	if err == nil {
 		l.record(x, w, limit)
+		g.save(&x.Content)
+
+		if g.Writer != "" {
+			x.Unweighed = 0
+		}
 
 		return done, nil
 	}
@@ -105,6 +110,17 @@ func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
 	x.Unweighed = 0
 
 	return nil, fmt.Errorf("%s: %w", x.Addr, err)
+}
+
+func (l *Limiter) writeOf(x host.Process, size memlimit.Size, limit uint64) memlimit.LargeWrite {
+	e, k := x.Effect, x.Kind()
+	steady := weightOf(size, limit) <= max(x.Weight, heavyWeight) && !size.Oversized(limit)
+
+	return memlimit.LargeWrite{
+		Size:   size,
+		Copied: e.Seal || e.Store || k.Snapshot || k.Mirrors > 0,
+		Drains: steady && l.causeOf(x, host.NeedWrite) == memlimit.Delivery,
+	}
 }
 
 func weightOf(s memlimit.Size, limit uint64) uint8 {
@@ -125,7 +141,7 @@ func (l *Limiter) record(x host.Process, w memlimit.LargeWrite, limit uint64) {
 	}
 
 	if weight >= warnWeight && x.Weight < warnWeight && w.Large(limit) {
-		l.log.Warn("process has half the size at which its writes are refused; trim or split its state, or raise the memory limit",
+		l.log.Warn("process has at least half the size at which its growth is refused; trim or split its state, or raise the memory limit",
 			"process", x.Addr.String(), "bytes", w.Heap)
 	}
 

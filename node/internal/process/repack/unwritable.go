@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -13,6 +14,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
+
+// namedFor is how long a refusal of growth is reported after other handlers have changed the process.
+const namedFor = 15 * time.Second
 
 // Unwritable tracks the processes whose writes are refused for their size.
 type Unwritable struct {
@@ -30,7 +34,7 @@ type refusedWrite struct {
 	shard   segue.ShardID
 	version uint64
 	at      time.Time
-	logged  bool // used only by [Unwritable.Stalled]
+	logged  atomic.Bool
 }
 
 // sizeOf returns the size of a process, if it is unchanged since a refusal.
@@ -44,12 +48,21 @@ func (u *Unwritable) sizeOf(x host.Process) (memlimit.Size, bool) {
 }
 
 func (u *Unwritable) add(x host.Process, w memlimit.LargeWrite) {
-	if _, known := u.sizeOf(x); !known {
-		u.all.Store(x.Addr, &refusedWrite{LargeWrite: w, shard: x.Shard(), version: x.Effect.Ver, at: time.Now()})
+	next := &refusedWrite{LargeWrite: w, shard: x.Shard(), version: x.Effect.Ver, at: time.Now()}
+
+	value, _ := u.all.Load(x.Addr)
+	if last, ok := value.(*refusedWrite); ok {
+		if last.version == next.version && (last.Grows || !w.Grows) {
+			return
+		}
+
+		next.logged.Store(last.logged.Load())
 	}
+
+	u.all.Store(x.Addr, next)
 }
 
-// Stalled names the largest process that is oversized, or has had no room for the given time, or returns "". It logs each such
+// Stalled names the largest process that may not grow, or has had no room for the given time, or returns "". It logs each such
 // process once, and forgets the others, so one goroutine must call it every few seconds.
 func (u *Unwritable) Stalled(ctx context.Context, least time.Duration) (text string) {
 	count, largest := 0, 0
@@ -59,21 +72,22 @@ func (u *Unwritable) Stalled(ctx context.Context, least time.Duration) (text str
 		usage := u.memory.Usage()
 
 		err := w.Check(usage, 0)
-		if err == nil || !u.unchanged(addr, w) {
+		recent := w.Grows && time.Since(w.at) < namedFor
+
+		if err == nil || (!recent && !u.unchanged(addr, w)) {
 			u.all.CompareAndDelete(key, value)
 
 			continue
 		}
 
-		if !w.Oversized(usage.Limit) && time.Since(w.at) < least {
+		if !w.Grows && time.Since(w.at) < least {
 			continue
 		}
 
-		if !w.logged {
+		if !w.logged.Swap(true) {
 			u.log.ErrorContext(ctx, "process is too large; refusing its writes", "process", addr.String(), "err", err)
 		}
 
-		w.logged = true
 		count++
 
 		if w.Heap > largest {
