@@ -116,7 +116,7 @@ func TestOversizedProcessIsWritableUnlessItGrows(t *testing.T) {
 		var limit atomic.Uint64
 
 		cfg := scrollConfig(node.Snapshots())
-		cfg.Memory = func() (_, _ uint64) { return 0, limit.Load() }
+		cfg.Memory = func() (_, _ uint64) { return 4 << 20, limit.Load() }
 		c := newNodes(t, cfg)
 		n, line := c.Node(0), inscription{Lines: 1, Bytes: 32 << 10}
 

@@ -10,6 +10,8 @@ const (
 	// A write to a mirrored or stored process makes this many copies of the state outside containers: a snapshot, the
 	// encoding, the record and its frames, and a buffer that is growing.
 	writeCopies = 5
+	// Only this many must fit for an oversized process: each is so large that the runtime collects the earlier ones meanwhile.
+	liveCopies = 3
 	// A backup makes this many copies of the whole encoded state.
 	wholeCopies = 3
 	// A copy that needs less than this fraction of the limit fits into the reserve, and is never refused.
@@ -52,9 +54,12 @@ type LargeWrite struct {
 	Drains bool
 }
 
-func (w LargeWrite) need() int64 {
-	if !w.Copied {
+func (w LargeWrite) need(limit uint64) int64 {
+	switch {
+	case !w.Copied:
 		return 0
+	case w.Oversized(limit):
+		return int64(liveCopies * w.Root)
 	}
 
 	return int64(writeCopies * w.Root)
@@ -64,11 +69,11 @@ func (w LargeWrite) need() int64 {
 func (w LargeWrite) Check(u Usage, reserved int64) error {
 	const remedy = `raise the memory limit, trim the process, replace it with "segue processes put", or delete it`
 
-	switch {
+	switch need := w.need(u.Limit); {
 	case w.Grows && w.Oversized(u.Limit):
 		return segue.FromCode(segue.ErrMemoryLimit.Code(), fmt.Sprintf(
 			"its state of %d MiB is too large to keep growing within a memory limit of %d MiB; %s", w.Heap>>20, u.Limit>>20, remedy))
-	case u.plus(uint64(reserved+w.need())).Level() < Exhausted, w.Drains && (reserved == 0 || w.need() == 0):
+	case u.plus(uint64(reserved+need)).Level() < Exhausted, w.Drains && (reserved == 0 || need == 0):
 		return nil
 	}
 
@@ -79,7 +84,8 @@ func (w LargeWrite) Check(u Usage, reserved int64) error {
 // AdmitLarge returns an error if a write must not run now. Otherwise it reserves the memory for the copies of the state, until
 // the caller calls release.
 func (g *Governor) AdmitLarge(w LargeWrite) (release func(), err error) {
-	u, need := g.Usage(), w.need()
+	u := g.Usage()
+	need := w.need(u.Limit)
 	release = func() { g.copying.Add(-need) }
 
 	err = w.Check(u, g.copying.Add(need)-need)
