@@ -43,8 +43,8 @@ func (b ballots) Set(key, value []byte) error {
 }
 
 // writeOwnVote returns once this node's vote in a term, or a later vote, is on disk. It first waits for Raft to cast
-// the vote, which may happen just after it has asked another voter.
-func (s *Store) writeOwnVote(term uint64) error {
+// the vote, which may happen just after it has asked another voter, or never if this node is no voter by its own log.
+func (s *Store) writeOwnVote(term uint64, stopped <-chan struct{}) error {
 	for d := s.disk; d != nil; {
 		cast := d.voted.next()
 
@@ -60,10 +60,23 @@ func (s *Store) writeOwnVote(term uint64) error {
 		select {
 		case <-cast:
 		case <-d.failed:
+		case <-stopped:
+			return errCut
 		}
 	}
 
 	return nil
+}
+
+// ownVotePending reports whether this node has cast a vote for itself that is not on disk yet.
+func (s *Store) ownVotePending() bool {
+	if s.disk == nil {
+		return false
+	}
+
+	_, pending := s.disk.deferred.get(keyVoteTerm)
+
+	return pending
 }
 
 // raftSnapshots returns the snapshot store for a running Raft.

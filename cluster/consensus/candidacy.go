@@ -93,9 +93,9 @@ func (c *campaigner) candidacyIn(term uint64) *candidacy {
 
 	go func() {
 		defer close(written)
-		defer c.extendWhile(term, func() bool { return true })()
+		defer c.extendWhile(term, c.r.cfg.Store.ownVotePending)()
 
-		err = c.r.cfg.Store.writeOwnVote(term)
+		err = c.r.cfg.Store.writeOwnVote(term, c.link.stopped)
 	}()
 
 	c.current = &candidacy{term: term, ownVote: func() error {

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/segue-cluster/segue/cluster/consensus"
 )
 
@@ -107,4 +109,29 @@ func TestCandidateAsksAgainWhileAVoterIsStalled(t *testing.T) {
 			stopAll(t, append(rest, stalled)...)
 		})
 	}
+}
+
+// A leader may yield to a voter that has not received its promotion yet. That candidate never votes for itself.
+func TestCandidateWithoutAVoteBlocksNoElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		leader, p := leaderOf(t, form(t, n, 1)...), newPeer(t, n, open(t, t.TempDir())).run(t)
+
+		must(t, leader.AddNonvoter(t.Context(), p.ID()))
+		p.machine.reach(t, propose(t, leader, 0, 1))
+		n.isolate(leader.ID())
+
+		id := []byte(leader.ID().String())
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id}
+
+		must(t, consensus.Deliver(p.Raft, &raft.TimeoutNowRequest{RPCHeader: header}).Error)
+		time.Sleep(10 * consensus.DefaultHeartbeat)
+
+		out := consensus.Deliver(p.Raft, &raft.RequestPreVoteRequest{RPCHeader: header, Term: p.Term() + 1, LastLogTerm: p.Term()})
+		if vote, ok := out.Response.(*raft.RequestPreVoteResponse); !ok || !vote.Granted {
+			t.Errorf("the pre-vote of the %v is %+v (%v), want it granted", p.Progress().State, out.Response, out.Error)
+		}
+
+		stopAll(t, leader, p)
+	})
 }

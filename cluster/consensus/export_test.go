@@ -78,3 +78,11 @@ func Reseal(b []byte) []byte { return seal(nil, b[:len(b)-4:len(b)-4]) }
 func Receive(ctx context.Context, r *Raft, rpc raft.RPC) error {
 	return r.inject(ctx, rpc, r.pushes.Load())
 }
+
+// Deliver passes a request to r, and returns the response.
+func Deliver(r *Raft, request raft.WithRPCHeader) raft.RPCResponse {
+	done := make(chan raft.RPCResponse, 1)
+	r.pulled <- injection{raft.RPC{Command: request, RespChan: done}, r.pushes.Load()}
+
+	return <-done
+}
