@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+
+	"github.com/segue-cluster/segue/internal/base/percpu"
 )
 
 // newestPerSkip is how many of the newest waiters are served after the oldest ones had expired. In order of arrival
@@ -15,7 +17,10 @@ type Waiter func() bool
 
 // Slots is a semaphore whose limit can change. It is safe for concurrent use.
 type Slots struct {
-	free   atomic.Int64 // the limit, less the holders and the waiters
+	free atomic.Int64 // the limit, less the holders, the waiters and the spares
+	// spares lets each processor keep one unused slot while free is positive, so that short runs write no shared word.
+	// Whoever finds free exhausted after changing either calls serve, which takes the spares back.
+	spares *percpu.Values[atomic.Bool]
 	queued func()
 	closed chan struct{}
 
@@ -34,7 +39,7 @@ type Use struct {
 
 // NewSlots returns a semaphore that calls queued whenever its queue ceases to be empty. That function must not block.
 func NewSlots(limit int, queued func()) *Slots {
-	s := &Slots{queued: queued, closed: make(chan struct{})}
+	s := &Slots{spares: percpu.New[atomic.Bool](), queued: queued, closed: make(chan struct{})}
 	s.SetLimit(limit)
 
 	return s
@@ -48,7 +53,15 @@ func (s *Slots) TryEnter() bool {
 			return false
 		}
 
+		if s.spares.Mine().Swap(false) {
+			return true
+		}
+
 		if s.free.CompareAndSwap(free, free-1) {
+			if free == 1 {
+				s.serve()
+			}
+
 			return true
 		}
 	}
@@ -71,7 +84,11 @@ func (s *Slots) Enter(w Waiter) {
 
 // Leave frees a slot.
 func (s *Slots) Leave() {
-	if s.free.Add(1) <= 0 {
+	if s.free.Load() > 0 && !s.spares.Mine().Swap(true) {
+		if s.free.Load() <= 0 {
+			s.serve()
+		}
+	} else if s.free.Add(1) <= 0 {
 		s.serve()
 	}
 }
@@ -132,13 +149,28 @@ func (s *Slots) Use() Use {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	return Use{Limit: s.limit, Held: s.held(), Waiting: len(s.waiting), Served: s.served}
+	u := Use{Limit: s.limit, Held: s.held(), Waiting: len(s.waiting), Served: s.served}
+
+	for spare := range s.spares.All() {
+		if spare.Load() && u.Held > 0 {
+			u.Held--
+		}
+	}
+
+	return u
 }
 
+// held counts the holders and the spares.
 func (s *Slots) held() int { return s.limit - int(s.free.Load()) - len(s.waiting) }
 
 // serve offers the free slots to waiters.
 func (s *Slots) serve() {
+	for spare := range s.spares.All() {
+		if spare.Load() && spare.Swap(false) {
+			s.free.Add(1)
+		}
+	}
+
 	skipped := 0
 
 	for w := s.next(); w != nil; w = s.next() {
