@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// growthNote has the prefix of timers' periods, because older versions do not passivate a process with any other unknown note.
+	// This note has the prefix of timers' periods, because older versions do not passivate a process with any other unknown note.
 	growthNote = "period/\x00growth"
 
 	trackedWeight = fullWeight * 3 / 4 // from here, a process has a [growth]
