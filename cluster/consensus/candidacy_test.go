@@ -87,14 +87,14 @@ func TestCandidateAsksAgainWhileAVoterIsStalled(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNetwork()
 			stalled, rest := onDisk(t, n, open(t, t.TempDir()))
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated: lets all voters learn of the leader and finish their writes
 
 			held := make(chan struct{})
 
 			consensus.SetFault(stalled.store, func(string) error { <-held; return nil })
 			n.isolate(rest[1].ID())
 			must(t, rest[0].Campaign(t.Context(), rest[0].Term()))
-			time.Sleep(outage)
+			time.Sleep(outage) // simulated: the requests for its vote fail meanwhile
 			n.heal(rest[1].ID())
 
 			healed := time.Now()
@@ -125,7 +125,7 @@ func TestCandidateWithoutAVoteBlocksNoElection(t *testing.T) {
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id}
 
 		must(t, consensus.Deliver(p.Raft, &raft.TimeoutNowRequest{RPCHeader: header}).Error)
-		time.Sleep(10 * consensus.DefaultHeartbeat)
+		time.Sleep(10 * consensus.DefaultHeartbeat) // simulated: outlasts any election that is not extended
 
 		out := consensus.Deliver(p.Raft, &raft.RequestPreVoteRequest{RPCHeader: header, Term: p.Term() + 1, LastLogTerm: p.Term()})
 		if vote, ok := out.Response.(*raft.RequestPreVoteResponse); !ok || !vote.Granted {
