@@ -30,7 +30,7 @@ import (
 // Versions of the protocol between nodes that this release speaks.
 const (
 	protoMin = 1
-	protoMax = 9
+	protoMax = 10
 )
 
 // A Cluster is one node's control plane. It is safe for concurrent use.

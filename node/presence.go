@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/calls/presence"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -170,7 +169,7 @@ func (n *Node) Attach(ctx context.Context, address, member string) error {
 
 	if err == nil {
 		n.calls.Presence.Hold(ctx, target, member, nil)
-		httpapi.DetectPeerLoss(hijack.Conn(ctx), attachedPeerTimeout)
+		hijack.DetectPeerLoss(ctx, attachedPeerTimeout)
 	}
 
 	return err

@@ -35,6 +35,7 @@ func (n *Node) receiveTraffic(serving context.Context, server *http.Server, ln n
 func (n *Node) splitterConfig() traffic.Config {
 	cfg := traffic.Config{
 		Split: n.split, LocalPaths: n.cfg.Rollout.LocalPaths, CloseTime: closeTime, Log: n.log,
+		Budget: n.release.Passed.Budget.Bytes,
 		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
 			return n.cluster.Dial(ctx, id, transport.HTTP)
 		},

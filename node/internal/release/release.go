@@ -73,6 +73,7 @@ type Subsystem struct {
 // New builds the subsystem, and registers its requests and loops with c.
 func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 	s := &Subsystem{Routes: &routestats.Stats{}, Passed: &traffic.Receiver{Enabled: cfg.TakesTraffic}, checksAnswers: cfg.ChecksAnswers}
+	s.Passed.Budget.Bytes = func() int { return traffic.BudgetUnder(c.Memory.Limit()) }
 
 	s.Preflight = newPreflight(&cfg.Stored, c, p)
 	s.Gates = newGates(cfg, s.Routes, c, p)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
 const pollInterval = 20 * time.Millisecond
@@ -34,6 +35,7 @@ type notice = <-chan struct{}
 type (
 	stoppingKey struct{}
 	connKey     struct{}
+	detectorKey struct{}
 )
 
 // Track wraps Handler, ConnContext and ConnState of a server that has not started yet.
@@ -189,6 +191,20 @@ func Conn(ctx context.Context) net.Conn {
 	}
 
 	return nil
+}
+
+// WithPeerLossDetector returns the context of a request whose connection is on another node. [DetectPeerLoss] calls detect for it.
+func WithPeerLossDetector(ctx context.Context, detect func(after time.Duration)) context.Context {
+	return context.WithValue(ctx, detectorKey{}, detect)
+}
+
+// DetectPeerLoss is [httpapi.DetectPeerLoss] for the connection of a request.
+func DetectPeerLoss(ctx context.Context, after time.Duration) {
+	if detect, ok := ctx.Value(detectorKey{}).(func(time.Duration)); ok {
+		detect(after)
+	} else {
+		httpapi.DetectPeerLoss(Conn(ctx), after)
+	}
 }
 
 // transport returns the connection underneath TLS. Unlike closing a TLS connection, closing that one cannot block

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
 // sharedSpace holds the addresses of RFC 6598, which some clusters give to their proxies.
@@ -41,7 +43,7 @@ func identify(r *http.Request) string {
 		return credentials
 	}
 
-	if upgrades(r) || followsEvents(r) {
+	if link.Upgrades(r) || followsEvents(r) {
 		return host + r.URL.Path // a reconnect changes the port, and often a cursor in the query
 	}
 
@@ -70,11 +72,6 @@ func withoutPort(addr string) string {
 	}
 
 	return strings.Trim(addr, "[]")
-}
-
-// upgrades reports whether r asks for another protocol. Some clients offer h2c with every request, which a link ignores.
-func upgrades(r *http.Request) bool {
-	return !strings.EqualFold(cmp.Or(r.Header.Get("Upgrade"), "h2c"), "h2c")
 }
 
 // followsEvents reports whether r asks for server-sent events as an EventSource does, which reconnects by itself.

@@ -17,6 +17,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,7 +36,33 @@ type pair struct {
 	links   []net.Conn
 }
 
-func newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.Server)) *pair {
+// A version is the protocol version of a link.
+type version uint32
+
+const (
+	current  version = link.Version
+	released version = 8 // that of Segue 0.5.0
+)
+
+// onBothLinks runs a test with the link between current nodes, and with that to a node of Segue 0.5.0.
+func onBothLinks(t *testing.T, test func(*testing.T, version)) {
+	t.Helper()
+	t.Parallel()
+	t.Run("current", func(t *testing.T) { test(t, current) })
+	t.Run("0.5.0", func(t *testing.T) { test(t, released) })
+}
+
+type versionedConn struct {
+	net.Conn
+
+	version version
+}
+
+func (c versionedConn) Version() uint32 { return uint32(c.version) }
+
+func fullBudget() int { return traffic.BudgetUnder(0) }
+
+func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.Server)) *pair {
 	tb.Helper()
 
 	release := func(name string) http.Handler {
@@ -52,7 +80,7 @@ func newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.S
 		configure(p.Server)
 	}
 
-	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }}
+	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }, Budget: mux.Budget{Bytes: fullBudget}}
 	receiver.Open(tb.Context(), tb.Context(), &http.Server{
 		Handler: release("new"), ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout,
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
@@ -68,14 +96,16 @@ func newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.S
 			p.links = append(p.links, conn)
 			p.mu.Unlock()
 
-			go receiver.Serve(tb.Context(), conn, segue.NodeID{})
+			go receiver.Serve(tb.Context(), versionedConn{conn, v}, segue.NodeID{})
 		}
 	}()
 
 	splitter, _ := traffic.NewSplitter(tb.Context(), p.Config, traffic.Config{
-		Split: p.split, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
+		Split: p.split, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
+
+			return versionedConn{conn, v}, err
 		},
 	})
 

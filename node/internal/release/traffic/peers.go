@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/h2link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
 const redialEvery = 500 * time.Millisecond
@@ -18,6 +21,39 @@ const redialEvery = 500 * time.Millisecond
 type destination struct {
 	peer Peer
 	back bool
+}
+
+// A sender is a [link.Sender] or an [h2link.Sender].
+type sender interface {
+	Offer(ctx context.Context, back bool, accepted func(link.Terms)) error
+	Pass(w http.ResponseWriter, r *http.Request, c link.Cohort) (sent bool, err error)
+	Close()
+}
+
+// outbound is the sending end of a link.
+type outbound struct {
+	sender
+
+	peer     Peer
+	requests sync.WaitGroup // client requests in flight
+}
+
+func (s *Splitter) dial(ctx context.Context, peer Peer) (*outbound, error) {
+	conn, err := s.cfg.Dial(ctx, peer.Node)
+	if err != nil {
+		return nil, err
+	}
+
+	if speaksLink(conn) {
+		return &outbound{sender: link.NewSender(conn, &s.budget), peer: peer}, nil
+	}
+
+	older, err := h2link.NewSender(ctx, conn, s.cfg.Log)
+	if err != nil {
+		return nil, err
+	}
+
+	return &outbound{sender: older, peer: peer}, nil
 }
 
 // Run follows the split, and keeps a link to each of its peers. When ctx is done, it aborts the passed requests.
@@ -37,7 +73,7 @@ func (s *Splitter) Run(ctx context.Context) {
 				if d.back != split.Back || !slices.Contains(split.Peers, d.peer) {
 					cancel()
 					delete(retire, d)
-					s.links = slices.DeleteFunc(s.links, func(l *link) bool { return l.peer == d.peer })
+					s.links = slices.DeleteFunc(s.links, func(l *outbound) bool { return l.peer == d.peer })
 				}
 			}
 		})
@@ -61,7 +97,7 @@ func (s *Splitter) Run(ctx context.Context) {
 // connect keeps a link in use until wanted is done. Its requests may go on until ctx is done.
 func (s *Splitter) connect(ctx, wanted context.Context, d destination) {
 	for wanted.Err() == nil {
-		l, err := newLink(wanted, d.peer, s.cfg.Dial)
+		l, err := s.dial(wanted, d.peer)
 		if err == nil {
 			err = s.use(wanted, l, d.back)
 
@@ -80,26 +116,26 @@ func (s *Splitter) connect(ctx, wanted context.Context, d destination) {
 }
 
 // use routes requests to a link for as long as its peer accepts them.
-func (s *Splitter) use(ctx context.Context, l *link, back bool) error {
+func (s *Splitter) use(ctx context.Context, l *outbound, back bool) error {
 	defer s.update(ctx, func() {
-		s.links = slices.DeleteFunc(s.links, func(other *link) bool { return other == l })
+		s.links = slices.DeleteFunc(s.links, func(other *outbound) bool { return other == l })
 	})
 
-	return l.offer(ctx, back, func() {
+	return l.Offer(ctx, back, func(link.Terms) {
 		s.update(ctx, func() {
 			if ctx.Err() == nil {
 				s.links = append(s.links, l)
-				slices.SortFunc(s.links, func(a, b *link) int { return cmp.Compare(a.peer.Inc, b.peer.Inc) })
+				slices.SortFunc(s.links, func(a, b *outbound) int { return cmp.Compare(a.peer.Inc, b.peer.Inc) })
 			}
 		})
 	})
 }
 
 // closeWhenIdle closes a link that is out of use once its requests have ended, or ctx is done.
-func (l *link) closeWhenIdle(ctx context.Context) {
-	defer l.conn.Close()
+func (l *outbound) closeWhenIdle(ctx context.Context) {
+	defer l.Close()
 
-	stop := context.AfterFunc(ctx, func() { _ = l.conn.Close() })
+	stop := context.AfterFunc(ctx, l.Close)
 	defer stop()
 
 	l.requests.Wait()

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -11,14 +12,24 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/h2link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
 const (
 	checkEvery = 250 * time.Millisecond // between checks that the node can still serve
 	drainEvery = 20 * time.Millisecond
-	// This limit leaves room for an envelope. The sender's server has already applied its own limit to the client's headers.
-	maxHeaderBytes = 16 << 20
 )
+
+// A node buffers up to maxBudget bytes of passed uploads, or a part of its memory limit, and as much of passed responses.
+const (
+	maxBudget   = 32 << 20
+	budgetParts = 16
+)
+
+// BudgetUnder returns the size of a [mux.Budget] under a memory limit, which is 0 for none.
+func BudgetUnder(limit uint64) int { return int(min(cmp.Or(limit/budgetParts, maxBudget), maxBudget)) }
 
 // A Receiver runs the requests that other nodes pass to this one. It declines them until [Receiver.Open] is called.
 type Receiver struct {
@@ -27,6 +38,8 @@ type Receiver struct {
 	Enabled bool
 	// Fit returns why the node cannot serve requests now, or nil.
 	Fit func() error
+	// Budget is the memory for uploads that handlers have not read yet.
+	Budget mux.Budget
 
 	server  *http.Server
 	handler http.Handler
@@ -40,7 +53,7 @@ type Receiver struct {
 func (rc *Receiver) Open(base, serving context.Context, server *http.Server) {
 	rc.server = server
 	rc.handler = server.Handler
-	rc.base = base
+	rc.base = context.WithValue(base, http.ServerContextKey, server)
 	rc.serving = serving.Done()
 }
 
@@ -55,86 +68,92 @@ func (rc *Receiver) Serve(ctx context.Context, conn net.Conn, _ segue.NodeID) {
 	rc.links.Add(1)
 	defer rc.links.Add(-1)
 
-	open, closed := context.WithCancel(ctx)
-	defer closed()
+	in := &inbound{Receiver: rc, cohorts: map[string]*inboundCohort{}}
+	in.accepted, in.withdraw = context.WithCancel(ctx)
 
-	in := &inbound{Receiver: rc, cohorts: map[string]*cohort{}}
-	in.accepted, in.withdraw = context.WithCancel(open)
+	defer in.withdraw()
 
-	mux := http.NewServeMux()
-	mux.HandleFunc(offerPath, in.serveOffer)
-
-	server := &http.Server{ //nolint:gosec // the peer is an authenticated node, and pings detect its silence
-		Handler: mux, Protocols: linkProtocols(), HTTP2: linkConfig(), MaxHeaderBytes: maxHeaderBytes,
-		ConnState: func(_ net.Conn, state http.ConnState) {
-			if state == http.StateClosed {
-				closed()
-			}
-		},
+	if speaksLink(conn) {
+		link.Serve(ctx, conn, &rc.Budget, in)
+	} else {
+		h2link.Serve(ctx, conn, in)
 	}
-
-	if rc.server != nil {
-		server.ErrorLog = rc.server.ErrorLog
-		server.BaseContext = func(net.Listener) context.Context { return rc.base }
-
-		mux.HandleFunc(requestPath, in.serveRequest)
-		mux.HandleFunc(reconnectPath, func(_ http.ResponseWriter, r *http.Request) { in.cohort(r.FormValue("cohort")).ask() })
-	}
-
-	_ = server.Serve(&oneConn{conn: conn}) // returns at once; the connection has its own goroutine
-
-	<-open.Done()
 }
 
-// inbound is the receiving end of a link.
+// speaksLink reports whether the peer of a connection is newer than Segue 0.5.0.
+func speaksLink(conn net.Conn) bool {
+	c, ok := conn.(interface{ Version() uint32 })
+
+	return ok && c.Version() >= link.Version
+}
+
+// inbound is the receiving end of a link. It implements [link.Host].
 type inbound struct {
 	*Receiver
 
-	accepted context.Context //nolint:containedctx // the parent of the cohorts; ends with the offer
+	accepted context.Context //nolint:containedctx // ends with the offer, and then asks all cohorts to reconnect
 	withdraw context.CancelFunc
 
 	mu      sync.Mutex
-	cohorts map[string]*cohort
+	cohorts map[string]*inboundCohort
 }
 
-// cohort returns the counterpart of a sender's cohort. It never expires, because the sender closes the connections.
-func (in *inbound) cohort(id string) *cohort {
+// An inboundCohort is the counterpart of a sender's cohort. It never expires, because the sender closes the connections.
+type inboundCohort struct {
+	parent context.Context //nolint:containedctx // many requests share it
+	ask    context.CancelFunc
+}
+
+func (in *inbound) cohort(id string) *inboundCohort {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 
 	c := in.cohorts[id]
 	if c == nil {
-		c = &cohort{id: id}
-		c.asked, c.ask = context.WithCancel(in.accepted)
+		asked, ask := context.WithCancel(in.accepted)
+		c = &inboundCohort{parent: hijack.WithStopping(cmp.Or(in.base, in.accepted), asked.Done()), ask: ask}
 		in.cohorts[id] = c
 	}
 
 	return c
 }
 
-// serveOffer keeps its response open for as long as this node accepts passed requests. Requests that are in flight when the
-// response ends still complete.
-func (in *inbound) serveOffer(w http.ResponseWriter, r *http.Request) {
+// Context implements [link.Host].
+func (in *inbound) Context(cohort string) context.Context { return in.cohort(cohort).parent }
+
+// Reconnect implements [link.Host].
+func (in *inbound) Reconnect(cohort string) { in.cohort(cohort).ask() }
+
+// Server implements [link.Host].
+func (in *inbound) Server() *http.Server { return in.server }
+
+// ServeHTTP implements [link.Host].
+func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) { in.handler.ServeHTTP(w, r) }
+
+// Accept implements [link.Host]. Requests that are in flight when it returns still complete.
+func (in *inbound) Accept(ctx context.Context, back bool, accepted func(link.Terms)) error {
 	defer in.withdraw()
 
 	switch err := in.available(); {
-	case !in.Enabled && r.FormValue("back") != "true":
-		http.Error(w, "it runs without --rollout-traffic", http.StatusNotImplemented)
+	case !in.Enabled && !back:
+		return segue.FromCode(segue.ErrUnsupported.Code(), "it runs without --rollout-traffic")
 	case in.server == nil:
-		http.Error(w, "it does not use Node.Serve, or its server has a ConnContext", http.StatusNotImplemented)
+		return segue.FromCode(segue.ErrUnsupported.Code(), "it does not use Node.Serve, or its server has a ConnContext")
 	case err != nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	default:
-		_ = http.NewResponseController(w).Flush()
+		return err
+	}
 
-		for r.Context().Err() == nil && in.available() == nil {
-			select {
-			case <-in.serving:
-			case <-r.Context().Done():
-			case <-time.After(checkEvery):
-			}
+	accepted(link.Terms{ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout})
+
+	for ctx.Err() == nil && in.available() == nil {
+		select {
+		case <-in.serving:
+		case <-ctx.Done():
+		case <-time.After(checkEvery):
 		}
 	}
+
+	return nil
 }
 
 func (rc *Receiver) available() error {
@@ -145,48 +164,3 @@ func (rc *Receiver) available() error {
 		return rc.Fit()
 	}
 }
-
-func (in *inbound) serveRequest(w http.ResponseWriter, carrier *http.Request) {
-	r, id, err := unseal(carrier)
-	if err != nil {
-		http.Error(w, "invalid passed request: "+err.Error(), http.StatusBadGateway)
-
-		return
-	}
-
-	ctx, cancel := context.WithCancel(hijack.WithStopping(r.Context(), in.cohort(id).asked.Done()))
-	r = r.WithContext(context.WithValue(ctx, http.ServerContextKey, in.server))
-
-	out := &response{ResponseWriter: w, carrier: carrier, request: r}
-	out.limit(in.server)
-
-	defer out.finish()
-	defer cancel()
-
-	serveCopy(in.handler, out, r, carrier)
-
-	out.returned = true
-}
-
-// oneConn is a listener that yields one connection.
-type oneConn struct {
-	conn  net.Conn
-	taken bool
-}
-
-// Accept implements [net.Listener].
-func (l *oneConn) Accept() (net.Conn, error) {
-	if l.taken {
-		return nil, net.ErrClosed
-	}
-
-	l.taken = true
-
-	return l.conn, nil
-}
-
-// Close implements [net.Listener].
-func (*oneConn) Close() error { return nil }
-
-// Addr implements [net.Listener].
-func (l *oneConn) Addr() net.Addr { return l.conn.LocalAddr() }

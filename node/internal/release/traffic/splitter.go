@@ -11,6 +11,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
 // A Dialer connects to the [Receiver] of a node.
@@ -23,6 +25,8 @@ type Config struct {
 	Dial  Dialer
 	// LocalPaths are never passed. One that ends with a slash includes the paths below it.
 	LocalPaths []string
+	// Budget returns the memory for responses that clients have not read yet.
+	Budget func() int
 	// CloseTime is how long a connection stays open after it was asked to reconnect.
 	CloseTime time.Duration
 	Log       *slog.Logger
@@ -31,15 +35,14 @@ type Config struct {
 // A Splitter divides the requests of a server between its handler and another release.
 type Splitter struct {
 	cfg      Config
-	server   *http.Server
 	local    http.Handler
 	hijacked *hijack.Tracker
-	buffers  bufferPool
+	budget   mux.Budget
 	serving  context.Context //nolint:containedctx // the parent of all cohorts
 
 	mu      sync.RWMutex // guards the fields below
 	split   Split
-	links   []*link // links whose peers accept requests, sorted by incarnation
+	links   []*outbound // links whose peers accept requests, sorted by incarnation
 	cohorts [buckets]*cohort
 	serial  int // number of the latest cohort
 }
@@ -57,7 +60,7 @@ type cohort struct {
 // NewSplitter wraps the handler of a server that has not started yet, and tracks the connections that are hijacked
 // here or for another node. When serving is done, all long-lived requests are asked to reconnect.
 func NewSplitter(serving context.Context, server *http.Server, cfg Config) (*Splitter, *hijack.Tracker) {
-	s := &Splitter{cfg: cfg, server: server, local: server.Handler, serving: serving}
+	s := &Splitter{cfg: cfg, local: server.Handler, serving: serving, budget: mux.Budget{Bytes: cfg.Budget}}
 
 	for bucket := range s.cohorts {
 		s.cohorts[bucket] = s.newCohort(false)
@@ -81,7 +84,7 @@ func (s *Splitter) newCohort(passed bool) *cohort {
 
 // ServeHTTP implements [http.Handler].
 func (s *Splitter) ServeHTTP(w http.ResponseWriter, original *http.Request) {
-	if s.staysLocal(original) {
+	if s.cfg.AboutNode(original) {
 		s.local.ServeHTTP(w, original)
 
 		return
@@ -91,7 +94,7 @@ func (s *Splitter) ServeHTTP(w http.ResponseWriter, original *http.Request) {
 	ctx := hijack.WithStopping(original.Context(), c.asked.Done())
 
 	switch {
-	case upgrades(original):
+	case link.Upgrades(original):
 		done := s.hijacked.Expect(ctx)
 		defer done()
 	case followsEvents(original):
@@ -118,18 +121,29 @@ func serveCopy(h http.Handler, w http.ResponseWriter, r, original *http.Request)
 	h.ServeHTTP(w, r)
 }
 
-// staysLocal reports whether a request is about this node, or takes over its connection in a way that no link carries.
-func (s *Splitter) staysLocal(r *http.Request) bool {
-	if r.Method == http.MethodConnect || r.RequestURI == "*" || (upgrades(r) && r.ContentLength != 0) {
-		return true
+// pass sends a request over a link, once. It reports false if it has sent nothing.
+func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, c *cohort, l *outbound) bool {
+	defer l.requests.Done()
+
+	sent, err := l.Pass(w, r, link.Cohort{ID: c.id, Asked: c.asked})
+	if err == nil || !sent {
+		return sent
 	}
 
-	return s.cfg.AboutNode(r)
+	s.cfg.Log.DebugContext(r.Context(), "passed request failed", "peer", l.peer.Name, "err", err)
+
+	if followsEvents(r) {
+		panic(http.ErrAbortHandler) // an EventSource retries after a broken connection, but not after a status
+	}
+
+	http.Error(w, "the node that received this request did not answer; the request may have run", http.StatusBadGateway)
+
+	return true
 }
 
 // route returns a client's cohort. If the cohort is passed to the other release, route also returns a link, and adds the
 // request to the link's requests.
-func (s *Splitter) route(client uint64) (*cohort, *link) {
+func (s *Splitter) route(client uint64) (*cohort, *outbound) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 

@@ -1,4 +1,4 @@
-package traffic
+package h2link
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
 // relay is [io.Copy] with a small buffer, because an idle connection holds two on each node.
@@ -29,7 +31,7 @@ func newStreamConn(w http.ResponseWriter, carrier, request *http.Request) *strea
 
 	in, fromClient := net.Pipe()
 	out, toClient := net.Pipe()
-	c := &streamConn{in: in, out: out, remote: addrOf(request.RemoteAddr), sent: make(chan struct{})}
+	c := &streamConn{in: in, out: out, remote: link.AddrOf(request.RemoteAddr), sent: make(chan struct{})}
 	c.local, _ = request.Context().Value(http.LocalAddrContextKey).(net.Addr)
 
 	context.AfterFunc(carrier.Context(), func() {

@@ -1,4 +1,4 @@
-package traffic
+package h2link
 
 import (
 	"context"
@@ -8,29 +8,42 @@ import (
 	"net/http/httputil"
 	"sync"
 	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
-// pass sends a request over a link, once. It reports false if it has sent nothing.
-func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, c *cohort, l *link) bool {
-	defer l.requests.Done()
-
-	sealed, err := seal(r, c.id)
-	if err != nil || l.conn.Err() != nil {
-		return false
+// Pass is like [link.Sender.Pass]. It returns [segue.ErrUnsupported] for a request that HTTP/2 cannot carry, and for a second try,
+// which the peer's gates would count as one more 404.
+func (l *Sender) Pass(w http.ResponseWriter, r *http.Request, c link.Cohort) (sent bool, err error) {
+	if c.SecondTry || r.Method == http.MethodConnect || r.RequestURI == "*" || (link.Upgrades(r) && r.ContentLength != 0) {
+		return false, segue.ErrUnsupported
 	}
 
-	ctx := r.Context()
+	sealed, err := seal(r, c.ID)
+	if err != nil {
+		return false, err
+	}
 
-	stop := context.AfterFunc(c.asked, func() { l.askToReconnect(ctx, c.id) })
+	if l.conn.Err() != nil {
+		return false, mux.ErrBroken
+	}
+
+	stop := context.AfterFunc(c.Asked, func() { l.askToReconnect(r.Context(), c.ID) })
 	defer stop()
 
-	limits := &deadlines{client: http.NewResponseController(w), read: s.server.ReadTimeout, write: s.server.WriteTimeout}
+	limits := &deadlines{client: http.NewResponseController(w)}
+	if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
+		limits.read, limits.write = server.ReadTimeout, server.WriteTimeout
+	}
+
 	limits.suspendWrite()
 
 	defer limits.release()
 
 	proxy := httputil.ReverseProxy{
-		Transport: l, BufferPool: &s.buffers, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
+		Transport: l, BufferPool: &l.buffers, ErrorLog: slog.NewLogLogger(l.log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL = linkURL(requestPath, "")
 			p.Out.Host = ""
@@ -38,7 +51,7 @@ func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, c *cohort, l *li
 			p.Out.Header.Del("Expect")
 			p.Out.Header.Set(envelopeHeader, sealed)
 
-			if !upgrades(r) {
+			if !link.Upgrades(r) {
 				p.Out.Header.Del("Connection")
 				p.Out.Header.Del("Upgrade")
 			}
@@ -58,19 +71,11 @@ func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, c *cohort, l *li
 
 			return nil
 		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			s.cfg.Log.DebugContext(ctx, "passed request failed", "peer", l.peer.Name, "err", err)
-
-			if followsEvents(r) {
-				panic(http.ErrAbortHandler) // an EventSource retries after a broken connection, but not after a status
-			}
-
-			http.Error(w, "the node that received this request did not answer; the request may have run", http.StatusBadGateway)
-		},
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, failure error) { err = failure },
 	}
 	proxy.ServeHTTP(w, r)
 
-	return true
+	return true, err
 }
 
 // prepareResponse makes the client's server treat a response as the handler's own server would have.

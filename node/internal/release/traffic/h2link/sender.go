@@ -1,4 +1,4 @@
-package traffic
+package h2link
 
 import (
 	"bufio"
@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
 // A link on which nothing arrives for pingAfter, and then for pingTimeout after a ping, is closed.
@@ -38,40 +40,45 @@ func linkConfig() *http.HTTP2Config {
 	}
 }
 
-// A link is the sending end of a connection to a [Receiver]. Unlike a [http.Transport], it never repeats a request.
-type link struct {
-	peer     Peer
-	conn     *http.ClientConn
-	requests sync.WaitGroup // client requests in flight
+// A Sender is the client's end of a link. Unlike a [http.Transport], it never repeats a request.
+type Sender struct {
+	conn    *http.ClientConn
+	log     *slog.Logger
+	buffers bufferPool
 }
 
-func newLink(ctx context.Context, peer Peer, dial Dialer) (*link, error) {
+// NewSender starts to use a connection to a node that calls [Serve]. The caller must close the Sender.
+func NewSender(ctx context.Context, conn net.Conn, log *slog.Logger) (*Sender, error) {
 	t := &http.Transport{
 		Protocols: linkProtocols(), HTTP2: linkConfig(), DisableCompression: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, peer.Node) },
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 	}
 
-	conn, err := t.NewClientConn(ctx, "http", "peer:80")
+	client, err := t.NewClientConn(ctx, "http", "peer:80")
 	if err != nil {
+		_ = conn.Close()
+
 		return nil, err
 	}
 
-	return &link{peer: peer, conn: conn}, nil
+	return &Sender{conn: client, log: log}, nil
 }
+
+// Close breaks the link.
+func (l *Sender) Close() { _ = l.conn.Close() }
 
 func linkURL(path, query string) *url.URL {
 	return &url.URL{Scheme: "http", Host: "peer", Path: path, RawQuery: query}
 }
 
-func (l *link) post(ctx context.Context, path, query string) (*http.Response, error) {
+func (l *Sender) post(ctx context.Context, path, query string) (*http.Response, error) {
 	r := &http.Request{Method: http.MethodPost, URL: linkURL(path, query), Header: http.Header{}}
 
 	return l.conn.RoundTrip(r.WithContext(ctx))
 }
 
-// offer asks the peer to take requests. If it does, offer calls accepted, and returns when the peer has withdrawn or
-// ctx is done. The error matches [segue.ErrUnsupported] if the peer will never accept.
-func (l *link) offer(ctx context.Context, back bool, accepted func()) error {
+// Offer is like [link.Sender.Offer]. The peer states no terms.
+func (l *Sender) Offer(ctx context.Context, back bool, accepted func(link.Terms)) error {
 	resp, err := l.post(ctx, offerPath, fmt.Sprintf("back=%t", back))
 	if err != nil {
 		return err
@@ -79,7 +86,7 @@ func (l *link) offer(ctx context.Context, back bool, accepted func()) error {
 	defer resp.Body.Close()
 
 	if resp.StatusCode == http.StatusOK {
-		accepted()
+		accepted(link.Terms{})
 	}
 
 	reason, err := io.ReadAll(io.LimitReader(resp.Body, frameSize))
@@ -96,19 +103,19 @@ func (l *link) offer(ctx context.Context, back bool, accepted func()) error {
 
 // askToReconnect tells the peer's handlers of a cohort's requests that their clients should reconnect. It ignores errors,
 // because a broken link also ends those requests.
-func (l *link) askToReconnect(ctx context.Context, cohort string) {
+func (l *Sender) askToReconnect(ctx context.Context, cohort string) {
 	if resp, err := l.post(ctx, reconnectPath, "cohort="+cohort); err == nil {
 		_ = resp.Body.Close()
 	}
 }
 
 // RoundTrip implements [http.RoundTripper]. HTTP/2 has no upgrades, so the two bodies carry a hijacked connection.
-func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *Sender) RoundTrip(r *http.Request) (*http.Response, error) {
 	carrier := r
 
 	var input *io.PipeWriter
 
-	if upgrades(r) {
+	if link.Upgrades(r) {
 		carrier = r.Clone(r.Context())
 		carrier.Header.Del("Connection")
 		carrier.Header.Del("Upgrade")

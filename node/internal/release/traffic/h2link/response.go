@@ -1,4 +1,4 @@
-package traffic
+package h2link
 
 import (
 	"bufio"

@@ -1,0 +1,208 @@
+package link
+
+import (
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
+)
+
+// maxDiscard is how much of an unread body an HTTP/1 server reads to keep the connection.
+const maxDiscard = 256 << 10
+
+var errClosedBody = errors.New("body closed by handler") // the text of net/http for HTTP/2
+
+// A lock is a mutex that may be held during a wait for the network, which would stop the clock of a simulation.
+type lock chan struct{}
+
+func newLock() lock { return make(lock, 1) }
+
+func (l lock) acquire() { l <- struct{}{} }
+
+func (l lock) release() { <-l }
+
+// An input reads the bytes from a client, first of the body and then of the hijacked connection.
+type input struct {
+	ops    opReader
+	lock   lock
+	unread []byte
+
+	waited, clientTook atomic.Int64 // durations: that reads have blocked here, and on the client's node
+}
+
+// read returns bytes, or the argument of the op that ends them, or both. The caller holds in.lock.
+func (in *input) read(p []byte, last op, cancel <-chan struct{}) (n int, end *inputEnd, err error) {
+	for {
+		copied := copy(p[n:], in.unread)
+		n, in.unread = n+copied, in.unread[copied:]
+
+		// The end is returned with the last bytes, if it has come in the same message.
+		if len(in.unread) > 0 || (n > 0 && len(in.ops.rest) == 0) {
+			return n, nil, nil
+		}
+
+		began := time.Now()
+		o, arg, err := in.ops.next(cancel)
+		in.waited.Add(int64(time.Since(began)))
+
+		switch {
+		case err != nil:
+			return n, nil, err
+		case o == opInput:
+			in.unread = arg
+		case o == opWaited:
+			in.clientTook.Add(numberOf(arg))
+		case o == last:
+			e, err := valueOf[inputEnd](arg)
+
+			return n, &e, err
+		}
+	}
+}
+
+// A body is the body of a passed request.
+type body struct {
+	input
+
+	w       *response
+	request *http.Request
+	ask     sync.Once // tells the client's node what to do with a body that is read on demand
+	closing chan struct{}
+	closed  atomic.Bool
+	sawEOF  atomic.Bool
+
+	// The fields below are guarded by input.lock.
+	remaining int64 // negative if unknown
+	err       error
+}
+
+// LinkDelay returns how much longer reads have waited than they would have on the client's node.
+func (b *body) LinkDelay() time.Duration {
+	return time.Duration(max(b.waited.Load()-b.clientTook.Load(), 0))
+}
+
+// Read implements [io.Reader].
+func (b *body) Read(p []byte) (int, error) {
+	if b.w.q.Body == onDemand {
+		b.ask.Do(func() { b.w.sendNow(opRead) })
+	}
+
+	b.lock.acquire()
+	defer b.lock.release()
+
+	return b.readLocked(p)
+}
+
+func (b *body) readLocked(p []byte) (int, error) {
+	switch closed := b.closed.Load(); {
+	case b.w.q.HTTP2 && closed && !b.sawEOF.Load():
+		return 0, errClosedBody
+	case !b.w.q.HTTP2 && closed:
+		return 0, http.ErrBodyReadAfterClose
+	case b.err != nil || len(p) == 0:
+		return 0, b.err
+	}
+
+	n, end, err := b.read(p, opBodyEnd, b.closing)
+	b.remaining -= int64(n)
+
+	switch {
+	case errors.Is(err, mux.ErrCanceled):
+		b.err = errClosedBody
+	case err != nil:
+		b.err = err
+	case end != nil:
+		b.end(end)
+	}
+
+	return n, b.err
+}
+
+func (b *body) end(e *inputEnd) {
+	if e.Canceled {
+		b.w.x.cancel() // before the handler gets the error, so that the gates blame the client
+	}
+
+	if b.request.Trailer != nil {
+		maps.Copy(b.request.Trailer, e.Trailer)
+	}
+
+	b.err = e.Failure.restore()
+	b.sawEOF.Store(b.err == io.EOF) //nolint:errorlint // a wrapped EOF is a failure
+}
+
+// Close implements [io.Closer]. Like an HTTP/1 server, it first discards a short rest.
+func (b *body) Close() error {
+	if b.w.q.HTTP2 {
+		if !b.closed.Swap(true) {
+			close(b.closing)
+		}
+
+		return nil
+	}
+
+	unasked := false
+
+	if b.w.q.Body == onDemand {
+		b.ask.Do(func() {
+			b.w.sendNow(opCloseBody)
+
+			unasked = true
+		})
+	}
+
+	b.lock.acquire()
+	defer b.lock.release()
+
+	var err error
+
+	needless := b.w.q.Close && b.w.q.Length > 0
+	if unasked || (!b.closed.Load() && !needless && b.remaining <= maxDiscard) {
+		err = b.discard(maxDiscard)
+	}
+
+	b.closed.Store(true)
+
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+
+	return err
+}
+
+// beforeResponse treats the unread rest of a body as an HTTP/1 server does before it sends the response's header, unless the
+// handler has enabled full duplex. It reports whether the connection can serve another request.
+func (b *body) beforeResponse() (reusable bool) {
+	b.lock.acquire()
+	defer b.lock.release()
+
+	if b.closed.Load() || b.remaining >= maxDiscard {
+		return b.sawEOF.Load()
+	}
+
+	b.closed.Store(errors.Is(b.discard(maxDiscard+1), io.EOF))
+
+	return b.closed.Load()
+}
+
+// discard reads and drops up to limit bytes. It returns nil only if there may be more. The caller holds b.lock.
+func (b *body) discard(limit int) error {
+	buffer := mux.Alloc(minRead)
+	defer buffer.Free()
+
+	for limit > 0 {
+		n, err := b.readLocked(buffer.Bytes[:min(limit, minRead)])
+		if err != nil {
+			return err
+		}
+
+		limit -= n
+	}
+
+	return nil
+}

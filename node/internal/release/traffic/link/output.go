@@ -1,0 +1,112 @@
+package link
+
+import (
+	"time"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
+)
+
+const (
+	// maxWrite is the most bytes in one opWrite. A longer write is split into parts of at least minPart bytes, which exceed the
+	// buffers of net/http. The client then gets as much as it would from one call.
+	maxWrite = mux.FullFrame - mux.HeaderSize - opHeaderSize
+	minPart  = 16 << 10
+
+	// maxDelay is how long ops that may be visible to the client wait for more, which saves a system call for each.
+	maxDelay = time.Millisecond
+)
+
+// An output collects the ops for the client's node. Its users hold its lock.
+type output struct {
+	stream *mux.Stream
+	lock   lock
+
+	buffer  *mux.Buffer // nil while nothing is pending
+	pending batch
+	timer   *time.Timer
+	armed   bool
+}
+
+// ops returns the pending ops, for the caller to extend and store.
+func (o *output) ops() batch {
+	if o.buffer == nil {
+		o.buffer = mux.Alloc(mux.FullFrame)
+		o.pending = batchIn(o.buffer)
+	}
+
+	return o.pending
+}
+
+// write adds the ops for one write, and sends those that fill a message.
+func write[T string | []byte](o *output, p T, borrow bool, cancel <-chan struct{}) (n int, err error) {
+	for n < len(p) {
+		size := len(p) - n
+		if size > maxWrite {
+			size = min(maxWrite, size-minPart)
+		}
+
+		if len(o.pending)+opHeaderSize+size > mux.FullFrame {
+			if err := o.send(borrow, cancel); err != nil {
+				return n, err
+			}
+		}
+
+		o.pending = append(o.ops().begin(opWrite, size), p[n:n+size]...)
+
+		if len(o.pending) >= mux.FullFrame/2 {
+			if err := o.send(borrow, cancel); err != nil {
+				return n, err
+			}
+		}
+
+		n += size
+	}
+
+	return n, nil
+}
+
+// send sends the pending ops, or drops them after an error. Only a large message borrows.
+func (o *output) send(borrow bool, cancel <-chan struct{}) error {
+	if o.buffer == nil {
+		return nil
+	}
+
+	defer o.free()
+
+	return o.stream.Send(o.pending, borrow && len(o.pending) >= minPart, cancel)
+}
+
+// sendSoon sends the pending ops unless that happens anyway within maxDelay.
+func (o *output) sendSoon() {
+	switch {
+	case o.armed || o.buffer == nil:
+		return
+	case o.timer != nil:
+		o.timer.Reset(maxDelay)
+	default:
+		o.timer = time.AfterFunc(maxDelay, func() {
+			o.lock.acquire()
+			defer o.lock.release()
+
+			o.armed = false
+			_ = o.send(true, nil) // the next write fails too
+		})
+	}
+
+	o.armed = true
+}
+
+// finish sends the pending ops as the last message.
+func (o *output) finish() {
+	if o.armed {
+		o.timer.Stop()
+	}
+
+	o.stream.Finish(o.ops())
+	o.free()
+}
+
+func (o *output) free() {
+	o.buffer.Free()
+	o.buffer, o.pending = nil, nil
+}
