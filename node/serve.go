@@ -16,7 +16,6 @@ import (
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
-	"github.com/segue-cluster/segue/node/internal/release/traffic"
 	"github.com/segue-cluster/segue/takeover"
 )
 
@@ -181,16 +180,12 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 
-	splitting := n.splitterConfig()
-	n.release.Routes.IsProbe = splitting.AboutNode
-	server.Handler = n.release.Routes.Wrap(server.Handler)
-
-	// Up to here, the handler runs on the node that serves a request. The wrappers below run on the client's node.
-	n.receiveTraffic(serving, server, ln)
-
-	splitter, hijacked := traffic.NewSplitter(serving, server, splitting)
+	hijacked := hijack.NewTracker()
 	defer hijacked.Close()
 
+	// The wrappers after the splitter run on the client's node, not on the one that serves a request.
+	splitter := n.splitTraffic(serving, server, ln, hijacked)
+	hijacked.Track(server)
 	n.connLimiter.Guard(open, server)
 
 	shutdown := takeover.Graceful(server)

@@ -4,15 +4,50 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/transport"
+	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
 )
 
-// receiveTraffic lets other nodes pass requests to the server's current handler, until serving is done.
-func (n *Node) receiveTraffic(serving context.Context, server *http.Server, ln net.Listener) {
+// joinGrace is how long a starting node keeps its clients waiting although it has seen no other release.
+const joinGrace = 5 * time.Second
+
+// splitTraffic wraps the server's handler, so that its requests are counted and follow the stages of rollouts until serving is done.
+func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net.Listener, hijacked *hijack.Tracker) *traffic.Splitter {
+	began := time.Now()
+	cfg := traffic.Config{
+		LocalPaths: n.cfg.Rollout.LocalPaths, Budget: n.release.Passed.Budget.Bytes, CloseTime: closeTime, Log: n.log,
+		Accepted: n.core.Readiness.Opened(),
+		Split:    func() (traffic.Split, <-chan struct{}) { return n.split(time.Since(began)) },
+		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
+			return n.cluster.Dial(ctx, id, transport.HTTP)
+		},
+	}
+
+	if cfg.LocalPaths == nil {
+		cfg.LocalPaths = defaultLocalPaths()
+	}
+
+	handler, replace := traffic.InsideH2C(server.Handler)
+	counted := n.release.Routes.Wrap(handler)
+	splitter := traffic.NewSplitter(serving, server, counted, hijacked, cfg)
+
+	server.Handler = replace(splitter)
+	n.release.Routes.IsProbe = splitter.AboutNode
+	n.release.Passed.LocalPaths = cfg.LocalPaths
+	n.receiveTraffic(serving, server, counted, ln)
+
+	return splitter
+}
+
+// receiveTraffic lets other nodes pass requests to a handler of the server, until serving is done.
+func (n *Node) receiveTraffic(serving context.Context, server *http.Server, handler http.Handler, ln net.Listener) {
 	// Handlers may rely on what ConnContext learns from the client's socket, which is on another node.
 	if server.ConnContext != nil {
 		if n.cfg.Rollout.Traffic {
@@ -29,23 +64,7 @@ func (n *Node) receiveTraffic(serving context.Context, server *http.Server, ln n
 		server.BaseContext = func(net.Listener) context.Context { return base }
 	}
 
-	n.release.Passed.Open(base, serving, server)
-}
-
-func (n *Node) splitterConfig() traffic.Config {
-	cfg := traffic.Config{
-		Split: n.split, LocalPaths: n.cfg.Rollout.LocalPaths, CloseTime: closeTime, Log: n.log,
-		Budget: n.release.Passed.Budget.Bytes,
-		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
-			return n.cluster.Dial(ctx, id, transport.HTTP)
-		},
-	}
-
-	if cfg.LocalPaths == nil {
-		cfg.LocalPaths = defaultLocalPaths()
-	}
-
-	return cfg
+	n.release.Passed.Open(base, serving, server, handler)
 }
 
 func defaultLocalPaths() []string {
@@ -53,17 +72,21 @@ func defaultLocalPaths() []string {
 }
 
 // split returns the clients that this node passes on, and a channel that is closed when that may have changed.
-func (n *Node) split() (split traffic.Split, changed <-chan struct{}) {
+func (n *Node) split(uptime time.Duration) (split traffic.Split, changed <-chan struct{}) {
 	if n.core.Lifecycle.Driver() == nil { // the table may be outdated
-		return traffic.Split{}, n.core.Lifecycle.Started
+		return traffic.Split{Joining: n.cfg.Rollout.Traffic && (uptime < joinGrace || n.seesOtherRelease())}, n.core.Lifecycle.Started
 	}
 
 	changed = n.cluster.Changed()
-	n.cluster.Table(func(t *ownership.Table) { split = traffic.SplitOf(t, n.cluster.ID()) })
-
-	if split.Back && !n.cfg.Rollout.Traffic {
-		return traffic.Split{}, changed
-	}
+	self := traffic.Standing{Node: n.cluster.ID(), Enabled: n.cfg.Rollout.Traffic, Accepted: n.core.Readiness.Err() == nil}
+	n.cluster.Table(func(t *ownership.Table) { split = traffic.SplitOf(t, self) })
 
 	return split, changed
+}
+
+// seesOtherRelease reports whether gossip knows a live node of another release of this service.
+func (n *Node) seesOtherRelease() bool {
+	return slices.ContainsFunc(n.cluster.Members(), func(m membership.Member) bool {
+		return m.Gossip.Live() && m.Name.App == n.name.App && m.Name.Release != n.name.Release
+	})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 	"github.com/segue-cluster/segue/node/internal/release/routestats"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
 // Config holds the settings of the subsystem.
@@ -72,7 +73,9 @@ type Subsystem struct {
 
 // New builds the subsystem, and registers its requests and loops with c.
 func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
-	s := &Subsystem{Routes: &routestats.Stats{}, Passed: &traffic.Receiver{Enabled: cfg.TakesTraffic}, checksAnswers: cfg.ChecksAnswers}
+	s := &Subsystem{Routes: &routestats.Stats{IsSecondTry: link.IsSecondTry}, checksAnswers: cfg.ChecksAnswers}
+
+	s.Passed = &traffic.Receiver{Enabled: cfg.TakesTraffic, Accepted: c.Readiness.Err}
 	s.Passed.Budget.Bytes = func() int { return traffic.BudgetUnder(c.Memory.Limit()) }
 
 	s.Preflight = newPreflight(&cfg.Stored, c, p)

@@ -60,6 +60,7 @@ type Cluster interface {
 type Latch struct {
 	release string
 	log     *slog.Logger
+	opened  chan struct{}
 
 	mu        sync.Mutex // guards the fields below
 	closed    error      // why the node is not ready; stays nil once the latch has opened
@@ -71,7 +72,7 @@ type Latch struct {
 
 // NewLatch returns a closed latch for a node of the release.
 func NewLatch(release string, log *slog.Logger) *Latch {
-	return &Latch{release: release, log: log, closed: errChecking, allowed: map[string]bool{}}
+	return &Latch{release: release, log: log, opened: make(chan struct{}), closed: errChecking, allowed: map[string]bool{}}
 }
 
 // Err returns why the node is not ready, nil if the latch is open.
@@ -109,7 +110,7 @@ func (l *Latch) Allow(release string) {
 	l.allowed[release] = true
 
 	if release == l.release {
-		l.closed = nil
+		l.open()
 	}
 }
 
@@ -122,7 +123,18 @@ func (l *Latch) Allowed(release string) bool {
 }
 
 // Open opens the latch without a check.
-func (l *Latch) Open() { l.update(func() { l.closed = nil }) }
+func (l *Latch) Open() { l.update(l.open) }
+
+// open opens the latch. The caller holds l.mu.
+func (l *Latch) open() {
+	if l.closed != nil {
+		l.closed = nil
+		close(l.opened)
+	}
+}
+
+// Opened returns a channel that is closed when the latch opens.
+func (l *Latch) Opened() <-chan struct{} { return l.opened }
 
 // Run checks until the node may become ready or ctx is done. The node must be a member. Once the release is known to
 // be compatible, Run polls review, if not nil, until review gives no reason to keep the node unready. Automatic

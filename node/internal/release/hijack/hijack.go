@@ -38,10 +38,13 @@ type (
 	detectorKey struct{}
 )
 
-// Track wraps Handler, ConnContext and ConnState of a server that has not started yet.
-func Track(server *http.Server) *Tracker {
-	t := &Tracker{stopping: make(chan struct{}), conns: map[net.Conn]notice{}, expected: map[net.Conn]notice{}}
+// NewTracker returns a tracker without a server.
+func NewTracker() *Tracker {
+	return &Tracker{stopping: make(chan struct{}), conns: map[net.Conn]notice{}, expected: map[net.Conn]notice{}}
+}
 
+// Track wraps Handler, ConnContext and ConnState of a server that has not started yet.
+func (t *Tracker) Track(server *http.Server) {
 	handler := server.Handler
 	connContext := server.ConnContext
 	connState := server.ConnState
@@ -77,8 +80,6 @@ func Track(server *http.Server) *Tracker {
 
 		handler.ServeHTTP(w, r)
 	})
-
-	return t
 }
 
 // Stopping returns the channel that [Tracker.Notify] closes, or its replacement by [WithStopping]. It is nil if ctx

@@ -18,7 +18,8 @@ func TestSocketCountsUntilClosed(t *testing.T) {
 				io.WriteString(c, "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
 				conns <- c
 			}))
-			tracker := Track(server.Config)
+			tracker := NewTracker()
+			tracker.Track(server.Config)
 			tracked := server.Config.Handler
 			server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				tracked.ServeHTTP(w, r)

@@ -28,12 +28,19 @@ type exchange struct {
 	request *http.Request
 	began   time.Time
 	upgrade bool
+	passed  passedBody // nil unless another node has passed the request with a body
 
 	// Copies of the request's fields, which the handler may change while countOverdue runs.
 	method, host string
 	url          url.URL
 
 	responded, timed atomic.Bool
+}
+
+// A passedBody is the body of a request that another node has passed to this one.
+type passedBody interface {
+	// LinkDelay returns how long its reads have waited for the link between the nodes.
+	LinkDelay() time.Duration
 }
 
 // wantsUpgrade excludes h2c and TLS, which clients offer with ordinary requests and servers may ignore.
@@ -95,7 +102,7 @@ func (e *exchange) respond(status int) {
 	}
 
 	pattern := e.request.Pattern
-	if unrouted(pattern, status) || e.reportsUnready(status) {
+	if unrouted(pattern, status) || e.reportsUnready(status) || e.confirmsNotFound(status) {
 		return
 	}
 
@@ -138,14 +145,25 @@ func (e *exchange) reportsUnready(status int) bool {
 	return status == http.StatusServiceUnavailable && e.stats.IsProbe != nil && e.stats.IsProbe(e.request)
 }
 
+// confirmsNotFound reports whether a response repeats the other release's 404. Counting it would give a release with a small
+// share of the clients the missing paths of all of them.
+func (e *exchange) confirmsNotFound(status int) bool {
+	return status == http.StatusNotFound && e.stats.IsSecondTry != nil && e.stats.IsSecondTry(e.request)
+}
+
 func (e *exchange) countDuration(pattern string) {
 	if e.timed.Swap(true) {
 		return
 	}
 
+	took := time.Since(e.began)
+	if e.passed != nil {
+		took -= e.passed.LinkDelay()
+	}
+
 	counter, stratum := e.stats.counter(pattern), stratumOf(e.url.Path)
 	counter.Succeed(stratum)
-	counter.Took(stratum, time.Since(e.began))
+	counter.Took(stratum, took)
 }
 
 // countOverdue runs concurrently with the handler, so it looks the pattern up again. The mux may be nil.

@@ -31,6 +31,8 @@ const (
 type Stats struct {
 	// IsProbe reports whether a request is about the node itself. Optional; set it before the first request.
 	IsProbe func(*http.Request) bool
+	// IsSecondTry reports whether another release has answered a request with 404. Optional, like IsProbe.
+	IsSecondTry func(*http.Request) bool
 
 	requests atomic.Uint64
 	open     atomic.Int64
@@ -53,6 +55,7 @@ func (s *Stats) Wrap(next http.Handler) http.Handler {
 		s.open.Add(1)
 
 		e := &exchange{stats: s, request: r, began: time.Now(), method: r.Method, host: r.Host, url: *r.URL, upgrade: wantsUpgrade(r)}
+		e.passed, _ = r.Body.(passedBody)
 		overdue := time.AfterFunc(overdueAfter, func() { e.countOverdue(mux) })
 
 		defer func() {

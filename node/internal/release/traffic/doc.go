@@ -4,7 +4,6 @@
 // the server's handler and passes the requests of the other release's buckets to a [Receiver] there, which runs them
 // and never passes them on.
 //
-// Two nodes share one link for that: HTTP/2 on a connection of the cluster's transport. Its flow control keeps a slow
-// client from delaying others, and clients do not use up the connections of the data port. The requests on a link are
-// specified in docs/internals/wire.md.
+// Two nodes share one link for that, on a connection of the cluster's transport, so clients do not use up the connections
+// of the data port. Package link carries the requests, or package h2link if the peer runs Segue 0.5.0.
 package traffic

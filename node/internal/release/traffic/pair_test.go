@@ -16,6 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
@@ -82,9 +83,9 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 
 	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }, Budget: mux.Budget{Bytes: fullBudget}}
 	receiver.Open(tb.Context(), tb.Context(), &http.Server{
-		Handler: release("new"), ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout,
+		ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout,
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
-	})
+	}, release("new"))
 
 	ln, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", "127.0.0.1:0")
 	fleettest.Must(tb, err)
@@ -100,7 +101,8 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 		}
 	}()
 
-	splitter, _ := traffic.NewSplitter(tb.Context(), p.Config, traffic.Config{
+	hijacked := hijack.NewTracker()
+	splitter := traffic.NewSplitter(tb.Context(), p.Config, p.Config.Handler, hijacked, traffic.Config{
 		Split: p.split, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
@@ -108,6 +110,9 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 			return versionedConn{conn, v}, err
 		},
 	})
+
+	p.Config.Handler = splitter
+	hijacked.Track(p.Config)
 
 	// Imitate a server that is stopping, or has reached its limit of connections.
 	inner := p.Config.Handler
@@ -131,7 +136,7 @@ func (p *pair) split() (split traffic.Split, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	return traffic.Split{Percent: p.percent, Peers: []traffic.Peer{{Inc: 1}}}, p.changed
+	return traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}, p.changed
 }
 
 // passAll returns once the new release serves every client.

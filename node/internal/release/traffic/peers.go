@@ -15,13 +15,18 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
-const redialEvery = 500 * time.Millisecond
+const (
+	redialEvery = 500 * time.Millisecond
+	pollEvery   = 100 * time.Millisecond // between two readings of the split while the node is joining
+)
 
-// A destination is a peer in one role.
-type destination struct {
+// An offer asks a peer to take requests in one role.
+type offer struct {
 	peer Peer
-	back bool
+	back bool // the peer does not run the target of a rollout
 }
+
+func (s *Split) offerTo(peer Peer) offer { return offer{peer, peer.Release != s.To} }
 
 // A sender is a [link.Sender] or an [h2link.Sender].
 type sender interface {
@@ -61,72 +66,105 @@ func (s *Splitter) Run(ctx context.Context) {
 	var links sync.WaitGroup
 	defer links.Wait()
 
-	retire := map[destination]context.CancelFunc{}
+	retire := map[offer]context.CancelFunc{}
 
-	for ctx.Err() == nil {
+	for accepted := s.cfg.Accepted; ctx.Err() == nil; {
 		split, changed := s.cfg.Split()
 
 		s.update(ctx, func() {
 			s.split = split
 
-			for d, cancel := range retire {
-				if d.back != split.Back || !slices.Contains(split.Peers, d.peer) {
+			for o, cancel := range retire {
+				if o != split.offerTo(o.peer) || !slices.Contains(split.Peers, o.peer) {
 					cancel()
-					delete(retire, d)
-					s.links = slices.DeleteFunc(s.links, func(l *outbound) bool { return l.peer == d.peer })
+					delete(retire, o)
+					s.forget(o.peer)
 				}
 			}
 		})
 
 		for _, peer := range split.Peers {
-			if d := (destination{peer, split.Back}); retire[d] == nil {
+			if o := split.offerTo(peer); retire[o] == nil {
 				wanted, cancel := context.WithCancel(ctx)
-				retire[d] = cancel
+				retire[o] = cancel
 
-				links.Go(func() { s.connect(ctx, wanted, d) })
+				links.Go(func() { s.connect(ctx, wanted, o) })
 			}
+		}
+
+		var poll <-chan time.Time
+		if split.Joining {
+			poll = time.After(pollEvery)
 		}
 
 		select {
 		case <-changed:
+		case <-poll:
+		case <-accepted:
+			accepted = nil
 		case <-ctx.Done():
 		}
 	}
 }
 
+// forget drops what is known of a peer. The caller holds s.mu.
+func (s *Splitter) forget(peer Peer) {
+	delete(s.declined, peer)
+	s.links[peer.Release] = slices.DeleteFunc(s.links[peer.Release], func(l *outbound) bool { return l.peer == peer })
+
+	if !slices.ContainsFunc(s.split.Peers, func(p Peer) bool { return p.Release == peer.Release }) {
+		delete(s.links, peer.Release)
+		delete(s.localPaths, peer.Release)
+	}
+}
+
+// remove stops the use of a link. The caller holds s.mu.
+func (s *Splitter) remove(l *outbound) {
+	if links, ok := s.links[l.peer.Release]; ok {
+		s.links[l.peer.Release] = slices.DeleteFunc(links, func(other *outbound) bool { return other == l })
+	}
+}
+
 // connect keeps a link in use until wanted is done. Its requests may go on until ctx is done.
-func (s *Splitter) connect(ctx, wanted context.Context, d destination) {
+func (s *Splitter) connect(ctx, wanted context.Context, o offer) {
 	for wanted.Err() == nil {
-		l, err := s.dial(wanted, d.peer)
+		l, err := s.dial(wanted, o.peer)
 		if err == nil {
-			err = s.use(wanted, l, d.back)
+			err = s.use(wanted, l, o.back)
 
 			go l.closeWhenIdle(ctx)
 		}
 
 		if errors.Is(err, segue.ErrUnsupported) {
-			s.cfg.Log.InfoContext(ctx, "node takes no clients from another release", "peer", d.peer.Name, "reason", err)
+			s.cfg.Log.InfoContext(ctx, "node takes no clients from another release", "peer", o.peer.Name, "reason", err)
+			s.update(ctx, func() {
+				if wanted.Err() == nil {
+					s.declined[o.peer] = true
+				}
+			})
 
 			return
 		}
 
-		s.cfg.Log.DebugContext(ctx, "no link for passing clients", "peer", d.peer.Name, "err", err)
+		s.cfg.Log.DebugContext(ctx, "no link for passing clients", "peer", o.peer.Name, "err", err)
 		clock.Pause(wanted, redialEvery)
 	}
 }
 
 // use routes requests to a link for as long as its peer accepts them.
 func (s *Splitter) use(ctx context.Context, l *outbound, back bool) error {
-	defer s.update(ctx, func() {
-		s.links = slices.DeleteFunc(s.links, func(other *outbound) bool { return other == l })
-	})
+	defer s.update(ctx, func() { s.remove(l) })
 
-	return l.Offer(ctx, back, func(link.Terms) {
+	return l.Offer(ctx, back, func(terms link.Terms) {
 		s.update(ctx, func() {
-			if ctx.Err() == nil {
-				s.links = append(s.links, l)
-				slices.SortFunc(s.links, func(a, b *outbound) int { return cmp.Compare(a.peer.Inc, b.peer.Inc) })
+			if ctx.Err() != nil {
+				return
 			}
+
+			release := l.peer.Release
+			s.links[release] = append(s.links[release], l)
+			slices.SortFunc(s.links[release], func(a, b *outbound) int { return cmp.Compare(a.peer.Inc, b.peer.Inc) })
+			s.localPaths[release] = terms.LocalPaths
 		})
 	})
 }

@@ -9,14 +9,28 @@ import (
 // probeAgents begin the User-Agent of common health checks.
 var probeAgents = [...]string{"kube-probe/", "ELB-HealthChecker/", "GoogleHC/", "Envoy/HC", "Consul Health Check"}
 
-// AboutNode reports whether a request concerns the node that receives it, rather than the service.
-func (c *Config) AboutNode(r *http.Request) bool {
+// AboutNode reports whether a request concerns the node that receives it, rather than the service. A path does if this or the
+// other release lists it.
+func (s *Splitter) AboutNode(r *http.Request) bool {
 	agent := r.UserAgent()
-	if slices.ContainsFunc(probeAgents[:], func(prefix string) bool { return strings.HasPrefix(agent, prefix) }) {
+	if r.RequestURI == "*" || slices.ContainsFunc(probeAgents[:], func(prefix string) bool { return strings.HasPrefix(agent, prefix) }) {
 		return true
 	}
 
-	return slices.ContainsFunc(c.LocalPaths, func(path string) bool {
-		return r.URL.Path == path || (strings.HasSuffix(path, "/") && strings.HasPrefix(r.URL.Path, path))
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	for _, paths := range s.localPaths {
+		if lists(paths, r.URL.Path) {
+			return true
+		}
+	}
+
+	return lists(s.cfg.LocalPaths, r.URL.Path)
+}
+
+func lists(paths []string, path string) bool {
+	return slices.ContainsFunc(paths, func(listed string) bool {
+		return path == listed || (strings.HasSuffix(listed, "/") && strings.HasPrefix(path, listed))
 	})
 }

@@ -34,10 +34,15 @@ func BudgetUnder(limit uint64) int { return int(min(cmp.Or(limit/budgetParts, ma
 // A Receiver runs the requests that other nodes pass to this one. It declines them until [Receiver.Open] is called.
 type Receiver struct {
 	// Enabled is set if the node takes clients as the target of a rollout. Clients that a target passes back are
-	// always taken, so that only the new release needs the setting.
+	// taken without it, so that only the new release needs the setting.
 	Enabled bool
 	// Fit returns why the node cannot serve requests now, or nil.
 	Fit func() error
+	// Accepted returns why a check or rollout of its release keeps the node unready, or nil. Until then, the node takes
+	// clients only as the target of a rollout.
+	Accepted func() error
+	// LocalPaths are the URL paths that other nodes should not pass.
+	LocalPaths []string
 	// Budget is the memory for uploads that handlers have not read yet.
 	Budget mux.Budget
 
@@ -48,11 +53,11 @@ type Receiver struct {
 	links   atomic.Int64
 }
 
-// Open lets the server's current handler take passed requests until serving is done. Their contexts derive from base.
+// Open lets a handler of the server take passed requests until serving is done. Their contexts derive from base.
 // It must be called before any link is served.
-func (rc *Receiver) Open(base, serving context.Context, server *http.Server) {
+func (rc *Receiver) Open(base, serving context.Context, server *http.Server, handler http.Handler) {
 	rc.server = server
-	rc.handler = server.Handler
+	rc.handler = handler
 	rc.base = context.WithValue(base, http.ServerContextKey, server)
 	rc.serving = serving.Done()
 }
@@ -134,7 +139,7 @@ func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) { in.handle
 func (in *inbound) Accept(ctx context.Context, back bool, accepted func(link.Terms)) error {
 	defer in.withdraw()
 
-	switch err := in.available(); {
+	switch err := in.available(back); {
 	case !in.Enabled && !back:
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it runs without --rollout-traffic")
 	case in.server == nil:
@@ -143,9 +148,9 @@ func (in *inbound) Accept(ctx context.Context, back bool, accepted func(link.Ter
 		return err
 	}
 
-	accepted(link.Terms{ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout})
+	accepted(link.Terms{LocalPaths: in.LocalPaths, ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout})
 
-	for ctx.Err() == nil && in.available() == nil {
+	for ctx.Err() == nil && in.available(back) == nil {
 		select {
 		case <-in.serving:
 		case <-ctx.Done():
@@ -156,11 +161,16 @@ func (in *inbound) Accept(ctx context.Context, back bool, accepted func(link.Ter
 	return nil
 }
 
-func (rc *Receiver) available() error {
+func (rc *Receiver) available(back bool) error {
 	select {
 	case <-rc.serving:
 		return segue.ErrStopping
 	default:
-		return rc.Fit()
 	}
+
+	if err := rc.Fit(); err != nil || !back {
+		return err
+	}
+
+	return rc.Accepted()
 }

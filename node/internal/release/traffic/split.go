@@ -1,6 +1,9 @@
 package traffic
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
@@ -14,51 +17,117 @@ const (
 	rotation = 37
 )
 
-// A Split says which clients a node passes to another release. The zero Split passes none.
+// A Split says which release serves which clients of a node. With the zero Split, the node serves all of them.
 type Split struct {
 	Revision segue.Revision
-	Percent  int    // share of the clients that belong to the rollout's target
-	Back     bool   // this node runs the target, and passes the remaining clients back
-	Release  string // the other release
-	Peers    []Peer // its hosts
+	Own      string // the node's release, which may be neither From nor To
+	From, To string
+	Percent  int  // share of the clients that belong to To
+	Retries  bool // a request that gets 404 from one of the two releases is tried on the other
+
+	// Barred is set if the node must not serve clients in place of another release, because it is not ready or was rejected.
+	Barred bool
+	// Joining is set if the node does not know the releases yet. Its clients wait.
+	Joining bool
+
+	Peers       []Peer // the hosts of the other releases that get requests
+	Rank, Nodes int    // the node's position among those of its release, and their number
 }
 
 // A Peer is one incarnation of a node.
 type Peer struct {
-	Node segue.NodeID
-	Inc  segue.Incarnation
-	Name string
+	Node    segue.NodeID
+	Inc     segue.Incarnation
+	Name    string
+	Release string
 }
 
-// SplitOf returns the split that the latest rollout asks of a node.
-func SplitOf(t *ownership.Table, self segue.NodeID) Split {
-	if len(t.Rollouts) == 0 {
+// A Standing is what only a node itself knows of its part in a split.
+type Standing struct {
+	Node segue.NodeID
+	// Enabled is set by --rollout-traffic. The source of a rollout passes clients without it.
+	Enabled bool
+	// Accepted is set once no check or rollout of its release keeps the node unready.
+	Accepted bool
+}
+
+// SplitOf returns the split for a node.
+func SplitOf(t *ownership.Table, self Standing) Split {
+	me, member := t.Members[self.Node]
+	if !member {
 		return Split{}
 	}
 
-	ro := &t.Rollouts[len(t.Rollouts)-1]
-	me, member := t.Members[self]
-
-	if !member || !applies(t, ro, &me) {
+	s, ro := sharesOf(t, &me, self)
+	if s.From == "" && s.To == "" {
 		return Split{}
 	}
 
-	s := Split{Revision: ro.Revision, Percent: rollout.ClientShare(t, ro), Back: me.Release == ro.To, Release: ro.To}
-	if s.Back {
-		s.Release = ro.From
+	s.Own = me.Release
+
+	for _, release := range [...]string{s.From, s.To} {
+		if release == s.Own || (s.Share(release) == 0 && !s.Retries) {
+			continue
+		}
+
+		for _, id := range placement.Eligible(t, placement.OfRelease(release)) {
+			m := t.Members[id]
+			redeployed := ro != nil && ro.Phase == ownership.Completed && release == ro.From && uint64(m.Inc) > ro.Since
+
+			if !m.Suspended && !redeployed {
+				s.Peers = append(s.Peers, Peer{Node: id, Inc: m.Inc, Name: m.Name, Release: release})
+			}
+		}
 	}
 
-	if s.Share() == 0 {
-		return Split{}
-	}
+	for _, m := range t.Members {
+		if m.Release == me.Release && m.Hosting == me.Hosting && !m.Fenced {
+			s.Nodes++
 
-	for _, id := range placement.Eligible(t, placement.OfRelease(s.Release)) {
-		if m := t.Members[id]; !m.Suspended {
-			s.Peers = append(s.Peers, Peer{Node: id, Inc: m.Inc, Name: m.Name})
+			if m.Inc < me.Inc {
+				s.Rank++
+			}
 		}
 	}
 
 	return s
+}
+
+// sharesOf returns the releases that serve a member's clients, and the rollout that decides their shares, if any.
+func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *ownership.Rollout) {
+	var (
+		ro *ownership.Rollout
+		s  Split
+	)
+
+	if len(t.Rollouts) > 0 {
+		ro = &t.Rollouts[len(t.Rollouts)-1]
+		s = Split{Revision: ro.Revision, From: ro.From, To: ro.To, Percent: rollout.ClientShare(t, ro)}
+		s.Retries = s.Percent > 0 && ro.Undoes == 0
+	}
+
+	directed := ro != nil && applies(t, ro, me)
+
+	switch {
+	case directed && me.Release == ro.From && self.Enabled && ro.Undoes != 0 && s.Percent == buckets:
+		return Split{From: ro.To, Barred: true}, nil // an undo has rejected this release
+	case directed && me.Release == ro.From:
+		return s, ro
+	case !self.Enabled:
+		return Split{}, nil
+	case directed:
+		s.Barred = !self.Accepted || ro.Back() || ro.Phase == ownership.RolledBack
+
+		return s, ro
+	case self.Accepted && !rejectedEarlier(t, me):
+		return Split{}, nil
+	case ro != nil && !ro.Phase.Ended() && ro.From != ro.To:
+		s.Barred = true
+
+		return s, ro
+	}
+
+	return Split{From: largestOther(t, me.Release), Barred: true}, nil
 }
 
 // applies reports whether a rollout directs the traffic of a member. A rollout that has completed or rolled back still
@@ -79,17 +148,67 @@ func applies(t *ownership.Table, ro *ownership.Rollout, m *ownership.Member) boo
 	return arrived == (ro.Phase == ownership.Completed)
 }
 
-// Share returns the percentage of the clients that the node passes.
-func (s *Split) Share() int {
-	if s.Back {
-		return buckets - s.Percent
+// rejectedEarlier reports whether a member is left over from the last rollout of its release, which was rolled back or undid it.
+func rejectedEarlier(t *ownership.Table, m *ownership.Member) bool {
+	for i := range slices.Backward(t.Rollouts) {
+		if ro := &t.Rollouts[i]; ro.From == m.Release || ro.To == m.Release {
+			rejected := ro.To == m.Release && ro.Phase == ownership.RolledBack
+			undone := ro.From == m.Release && ro.Phase == ownership.Completed && ro.Undoes != 0
+
+			return (rejected || undone) && uint64(m.Inc) <= ro.Since && rollout.ShareOf(t, m.Release).At == 0
+		}
 	}
 
-	return s.Percent
+	return false
 }
 
-func (s *Split) passes(bucket int) bool {
-	rank := (bucket + rotation*int(s.Revision%buckets)) % buckets
+// largestOther returns the release other than own that has a host and owns the most shards, or "" if none owns any.
+func largestOther(t *ownership.Table, own string) (largest string) {
+	shards := map[string]int{}
 
-	return (rank < s.Percent) != s.Back
+	for i := range t.Shards {
+		if owner, ok := t.Members[t.Shards[i].Owner]; ok && owner.Release != own {
+			shards[owner.Release]++
+		}
+	}
+
+	for _, release := range slices.Sorted(maps.Keys(shards)) {
+		if shards[release] > shards[largest] && len(placement.Eligible(t, placement.OfRelease(release))) > 0 {
+			largest = release
+		}
+	}
+
+	return largest
+}
+
+// Share returns the percentage of the clients that belong to a release.
+func (s *Split) Share(release string) int {
+	switch release {
+	case s.From:
+		return buckets - s.Percent
+	case s.To:
+		return s.Percent
+	}
+
+	return 0
+}
+
+// releases returns the release to which a bucket belongs, and the other one.
+func (s *Split) releases(bucket int) (its, other string) {
+	if (bucket+rotation*int(s.Revision%buckets))%buckets < s.Percent {
+		return s.To, s.From
+	}
+
+	return s.From, s.To
+}
+
+// partner returns which of the other release's nodes gets a client of this one. The nodes of both releases divide the same
+// interval, so each passes to its counterpart if there are as many, and the load balancer's distribution and affinity
+// survive. Otherwise a node overlaps several, and the client's hash chooses among those.
+func (s *Split) partner(client uint64, peers int) int {
+	const steps = 1 << 16
+
+	position := uint64(s.Rank)*steps + client/buckets%steps
+
+	return int(position * uint64(peers) / (uint64(max(s.Nodes, 1)) * steps))
 }

@@ -2,10 +2,10 @@ package traffic
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
@@ -15,14 +15,20 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
+// maxHold is how long a request waits for a way to the release that must serve it.
+const maxHold = 10 * time.Second
+
 // A Dialer connects to the [Receiver] of a node.
 type Dialer func(ctx context.Context, node segue.NodeID) (net.Conn, error)
 
 // Config configures a [Splitter].
 type Config struct {
-	// Split returns the current split, and a channel that is closed when it may have changed.
+	// Split returns the current split, and a channel that is closed when it may have changed. It is also polled while the
+	// node is joining.
 	Split func() (Split, <-chan struct{})
-	Dial  Dialer
+	// Accepted is closed when [Standing].Accepted becomes true.
+	Accepted <-chan struct{}
+	Dial     Dialer
 	// LocalPaths are never passed. One that ends with a slash includes the paths below it.
 	LocalPaths []string
 	// Budget returns the memory for responses that clients have not read yet.
@@ -32,69 +38,113 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// A Splitter divides the requests of a server between its handler and another release.
+// A Splitter divides the requests of a server between a handler and other releases.
 type Splitter struct {
 	cfg      Config
+	server   *http.Server
 	local    http.Handler
 	hijacked *hijack.Tracker
 	budget   mux.Budget
 	serving  context.Context //nolint:containedctx // the parent of all cohorts
 
-	mu      sync.RWMutex // guards the fields below
-	split   Split
-	links   []*outbound // links whose peers accept requests, sorted by incarnation
-	cohorts [buckets]*cohort
-	serial  int // number of the latest cohort
+	mu         sync.RWMutex // guards the fields below
+	split      Split
+	links      map[string][]*outbound // by release: those whose peers accept requests, sorted by incarnation
+	declined   map[Peer]bool          // peers that will never accept
+	localPaths map[string][]string    // of the other releases
+	routes     [buckets]route
+	rerouted   chan struct{} // closed when routes change
+	serial     int           // number of the latest cohort
 }
 
-// A cohort is the requests of one bucket for as long as the bucket stays with one release.
-type cohort struct {
-	id     string
-	passed bool
+// NewSplitter returns a handler that takes the place of local in a server. The tracker must be that server's. When serving is
+// done, all long-lived requests are asked to reconnect.
+func NewSplitter(serving context.Context, server *http.Server, local http.Handler, hijacked *hijack.Tracker, cfg Config) *Splitter {
+	s := &Splitter{
+		cfg: cfg, server: server, local: local, hijacked: hijacked, serving: serving, budget: mux.Budget{Bytes: cfg.Budget},
+		links: map[string][]*outbound{}, declined: map[Peer]bool{}, localPaths: map[string][]string{}, rerouted: make(chan struct{}),
+	}
+	s.split, _ = cfg.Split()
 
-	// asked ends when long-lived requests should reconnect, and expired when their time to do so is over.
-	asked, expired context.Context //nolint:containedctx // they are signals that many requests share
-	ask, expire    context.CancelFunc
-}
-
-// NewSplitter wraps the handler of a server that has not started yet, and tracks the connections that are hijacked
-// here or for another node. When serving is done, all long-lived requests are asked to reconnect.
-func NewSplitter(serving context.Context, server *http.Server, cfg Config) (*Splitter, *hijack.Tracker) {
-	s := &Splitter{cfg: cfg, local: server.Handler, serving: serving, budget: mux.Budget{Bytes: cfg.Budget}}
-
-	for bucket := range s.cohorts {
-		s.cohorts[bucket] = s.newCohort(false)
+	for bucket := range s.routes {
+		first, second := s.destinations(bucket)
+		s.routes[bucket] = route{s.newCohort(first, false), s.newCohort(second, true)}
 	}
 
-	server.Handler = s
-	s.hijacked = hijack.Track(server)
-
-	return s, s.hijacked
-}
-
-func (s *Splitter) newCohort(passed bool) *cohort {
-	s.serial++
-
-	c := &cohort{id: strconv.Itoa(s.serial), passed: passed}
-	c.asked, c.ask = context.WithCancel(s.serving)
-	c.expired, c.expire = context.WithCancel(context.WithoutCancel(s.serving))
-
-	return c
+	return s
 }
 
 // ServeHTTP implements [http.Handler].
-func (s *Splitter) ServeHTTP(w http.ResponseWriter, original *http.Request) {
-	if s.cfg.AboutNode(original) {
-		s.local.ServeHTTP(w, original)
+func (s *Splitter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var patience <-chan time.Time
 
-		return
+	for client := clientOf(r); ; {
+		if s.AboutNode(r) { // the other release's list arrives while a request is held
+			s.local.ServeHTTP(w, r)
+
+			return
+		}
+
+		way := s.way(client, false)
+
+		if way.kind != held {
+			if s.tryBoth(w, r, client, way) {
+				return
+			}
+
+			continue
+		}
+
+		if patience == nil {
+			patience = time.After(maxHold)
+		}
+
+		select {
+		case <-way.rerouted:
+		case <-patience:
+			w.Header().Set("Retry-After", "1")
+			fail(w, r, http.StatusServiceUnavailable, "this node is not ready, and cannot reach the release that serves; retry later")
+
+			return
+		}
+	}
+}
+
+// A way is the present destination of one request.
+type way struct {
+	*cohort
+
+	link     *outbound // of a passed request, which counts among the link's requests
+	retries  bool      // there is a destination for a second try
+	rerouted <-chan struct{}
+}
+
+func (s *Splitter) way(client uint64, secondTry bool) way {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	r := s.routes[client%buckets]
+	w := way{cohort: r.first, retries: r.second.kind != nowhere, rerouted: s.rerouted}
+
+	if secondTry {
+		w.cohort = r.second
 	}
 
-	c, l := s.route(clientOf(original))
-	ctx := hijack.WithStopping(original.Context(), c.asked.Done())
+	if w.kind == passed {
+		links := s.links[w.release]
+		w.link = links[s.split.partner(client, len(links))]
+		w.link.requests.Add(1)
+	}
+
+	return w
+}
+
+// try runs a request at its destination. It reports false if it has sent nothing, because the link has just broken.
+func (s *Splitter) try(w http.ResponseWriter, original *http.Request, to way) bool {
+	ctx := hijack.WithStopping(original.Context(), to.Asked.Done())
 
 	switch {
-	case link.Upgrades(original):
+	case link.Upgrades(original) || original.Method == http.MethodConnect:
 		done := s.hijacked.Expect(ctx)
 		defer done()
 	case followsEvents(original):
@@ -103,92 +153,51 @@ func (s *Splitter) ServeHTTP(w http.ResponseWriter, original *http.Request) {
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 
-		stop := context.AfterFunc(c.expired, cancel)
+		stop := context.AfterFunc(to.expired, cancel)
 		defer stop()
 	}
 
 	r := original.WithContext(ctx)
-	if l == nil || !s.pass(w, r, c, l) {
-		serveCopy(s.local, w, r, original)
-	}
-}
 
-// serveCopy runs a handler with a copy of the request that a server has made. The server removes the temporary files
-// of a form only if it finds them in the original.
-func serveCopy(h http.Handler, w http.ResponseWriter, r, original *http.Request) {
+	if to.kind == passed {
+		switch sent, err := s.pass(w, r, to); {
+		case sent:
+			return true
+		case errors.Is(err, mux.ErrBroken):
+			s.update(ctx, func() { s.remove(to.link) })
+
+			return false
+		case to.SecondTry:
+			return false
+		}
+	}
+
+	// The server removes the temporary files of a form only if it finds them in its own request.
 	defer func() { original.MultipartForm = r.MultipartForm }()
 
-	h.ServeHTTP(w, r)
-}
-
-// pass sends a request over a link, once. It reports false if it has sent nothing.
-func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, c *cohort, l *outbound) bool {
-	defer l.requests.Done()
-
-	sent, err := l.Pass(w, r, link.Cohort{ID: c.id, Asked: c.asked})
-	if err == nil || !sent {
-		return sent
-	}
-
-	s.cfg.Log.DebugContext(r.Context(), "passed request failed", "peer", l.peer.Name, "err", err)
-
-	if followsEvents(r) {
-		panic(http.ErrAbortHandler) // an EventSource retries after a broken connection, but not after a status
-	}
-
-	http.Error(w, "the node that received this request did not answer; the request may have run", http.StatusBadGateway)
+	s.local.ServeHTTP(w, r)
 
 	return true
 }
 
-// route returns a client's cohort. If the cohort is passed to the other release, route also returns a link, and adds the
-// request to the link's requests.
-func (s *Splitter) route(client uint64) (*cohort, *outbound) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+// pass sends a request over a link, once. If it has not sent the request, it returns the reason.
+func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, to way) (sent bool, err error) {
+	defer to.link.requests.Done()
 
-	c := s.cohorts[client%buckets]
-	if !c.passed {
-		return c, nil
+	sent, err = to.link.Pass(w, r, to.Cohort)
+	if sent && err != nil {
+		s.cfg.Log.DebugContext(r.Context(), "passed request failed", "peer", to.link.peer.Name, "err", err)
+		fail(w, r, http.StatusBadGateway, "the node that received this request did not answer; the request may have run")
 	}
 
-	l := s.links[client/buckets%uint64(len(s.links))]
-	l.requests.Add(1)
-
-	return c, l
+	return sent, err
 }
 
-// update changes the split or the links, and ends the cohorts whose release changes as a result.
-func (s *Splitter) update(ctx context.Context, change func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	change()
-
-	var ended []*cohort
-
-	for bucket, c := range s.cohorts {
-		if passed := len(s.links) > 0 && s.split.passes(bucket); passed != c.passed {
-			s.cohorts[bucket] = s.newCohort(passed)
-			ended = append(ended, c)
-		}
+// fail answers a request that no handler has answered.
+func fail(w http.ResponseWriter, r *http.Request, status int, text string) {
+	if followsEvents(r) {
+		panic(http.ErrAbortHandler) // an EventSource retries after a broken connection, but not after a status
 	}
 
-	if len(ended) == 0 {
-		return
-	}
-
-	if len(s.links) > 0 {
-		s.cfg.Log.InfoContext(ctx, "passing clients to another release", "to", s.split.Release, "percent", s.split.Share())
-	} else {
-		s.cfg.Log.InfoContext(ctx, "no longer passing clients to another release")
-	}
-
-	for _, c := range ended {
-		c.ask()
-		time.AfterFunc(s.cfg.CloseTime, func() {
-			c.expire()
-			s.hijacked.CloseNotified(c.asked.Done())
-		})
-	}
+	http.Error(w, text, status)
 }

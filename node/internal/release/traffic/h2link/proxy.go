@@ -17,7 +17,7 @@ import (
 // Pass is like [link.Sender.Pass]. It returns [segue.ErrUnsupported] for a request that HTTP/2 cannot carry, and for a second try,
 // which the peer's gates would count as one more 404.
 func (l *Sender) Pass(w http.ResponseWriter, r *http.Request, c link.Cohort) (sent bool, err error) {
-	if c.SecondTry || r.Method == http.MethodConnect || r.RequestURI == "*" || (link.Upgrades(r) && r.ContentLength != 0) {
+	if c.SecondTry || r.Method == http.MethodConnect || (link.Upgrades(r) && r.ContentLength != 0) {
 		return false, segue.ErrUnsupported
 	}
 

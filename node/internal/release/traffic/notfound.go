@@ -1,0 +1,262 @@
+package traffic
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"runtime/debug"
+	"strconv"
+	"time"
+
+	"github.com/felixge/httpsnoop"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
+)
+
+const (
+	// maxHeld is how much of a 404 response waits for the end of its handler. A longer one makes the handler wait instead.
+	maxHeld = 256 << 10
+	// secondTryTimeout is how long the other release gets to begin its response.
+	secondTryTimeout = 5 * time.Second
+)
+
+// tryBoth is [Splitter.try], but tries the other release if the first answers 404. A page from either release then finds its assets.
+func (s *Splitter) tryBoth(w http.ResponseWriter, r *http.Request, client uint64, first way) bool {
+	if !first.retries || r.ContentLength != 0 || (r.Method != http.MethodGet && r.Method != http.MethodHead) {
+		return s.try(w, r, first)
+	}
+
+	initial := w.Header().Clone()
+	f := &firstTry{w: w, retry: func() http.Header { return s.tryOther(w, r, client, initial) }}
+
+	// The handler may change its request's header and URL, which the second try needs as they arrived.
+	own := r.Clone(r.Context())
+	if !s.try(intercept(w, f, httpsnoop.Hooks{}), own, first) {
+		return false
+	}
+
+	f.settle()
+
+	if f.replaced != nil {
+		replaceHeader(w, f.replaced) // for its trailers
+	}
+
+	return true
+}
+
+// tryOther runs a request on the client's other release. It returns the final header if that release's response was sent, and
+// otherwise nil.
+func (s *Splitter) tryOther(w http.ResponseWriter, r *http.Request, client uint64, initial http.Header) (header http.Header) {
+	to := s.way(client, true)
+	if to.kind == nowhere {
+		return nil
+	}
+
+	ctx, cancel := context.WithCancel(link.WithSecondTry(r.Context()))
+	defer cancel()
+
+	t := &secondTry{w: w, header: initial, cancel: cancel, patience: time.AfterFunc(secondTryTimeout, cancel)}
+	defer t.patience.Stop()
+
+	defer func() {
+		if t.chosen {
+			return
+		}
+
+		// The first response stands, whatever has happened here.
+		if v := recover(); v != nil && v != http.ErrAbortHandler { //nolint:errorlint // as in net/http
+			link.Logf(s.server, "http: panic serving %v: %v\n%s", r.RemoteAddr, v, debug.Stack())
+		}
+	}()
+
+	ownHeader := func(httpsnoop.HeaderFunc) httpsnoop.HeaderFunc { return func() http.Header { return t.header } }
+	if s.try(intercept(w, t, httpsnoop.Hooks{Header: ownHeader}), r.WithContext(ctx), to) && t.sends() {
+		return t.header
+	}
+
+	return nil
+}
+
+// An interceptor decides whether a response reaches the client.
+type interceptor interface {
+	WriteHeader(status int)
+	io.Writer
+
+	// sends is called before the response is flushed or hijacked. It reports whether that may happen.
+	sends() bool
+	// hijacks is like sends, but implies no status.
+	hijacks() bool
+}
+
+// intercept returns a writer with the optional interfaces of w, whose output goes through an interceptor.
+func intercept(w http.ResponseWriter, i interceptor, hooks httpsnoop.Hooks) http.ResponseWriter {
+	hooks.WriteHeader = func(httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc { return i.WriteHeader }
+	hooks.Write = func(httpsnoop.WriteFunc) httpsnoop.WriteFunc { return i.Write }
+	hooks.Flush = func(next httpsnoop.FlushFunc) httpsnoop.FlushFunc {
+		return func() {
+			if i.sends() {
+				next()
+			}
+		}
+	}
+	hooks.ReadFrom = func(next httpsnoop.ReadFromFunc) httpsnoop.ReadFromFunc {
+		return func(r io.Reader) (int64, error) {
+			if i.sends() {
+				return next(r)
+			}
+
+			return io.Copy(i, r)
+		}
+	}
+	hooks.Hijack = func(next httpsnoop.HijackFunc) httpsnoop.HijackFunc {
+		return func() (net.Conn, *bufio.ReadWriter, error) {
+			if i.hijacks() {
+				return next()
+			}
+
+			return nil, nil, http.ErrHijacked
+		}
+	}
+
+	return httpsnoop.Wrap(w, hooks)
+}
+
+func replaceHeader(w http.ResponseWriter, header http.Header) {
+	clear(w.Header())
+	maps.Copy(w.Header(), header)
+}
+
+// A firstTry holds a 404 response back until the other release has been tried. That happens after the handler has returned if
+// possible, because it may hold a lock that the second try of another request needs.
+type firstTry struct {
+	w     http.ResponseWriter
+	retry func() http.Header
+
+	begun    bool
+	header   http.Header // of the held response; nil unless one is held
+	writes   [][]byte
+	room     int         // for further writes
+	replaced http.Header // of the other release's response, if the client got that
+}
+
+// WriteHeader implements interceptor.
+func (f *firstTry) WriteHeader(status int) {
+	switch {
+	case f.header != nil || f.replaced != nil:
+	case status == http.StatusNotFound && !f.begun:
+		f.header, f.room = f.w.Header().Clone(), maxHeld
+
+		if length, err := strconv.Atoi(f.header.Get("Content-Length")); err == nil {
+			f.room = min(length, maxHeld) // net/http must refuse an excess
+		}
+	default:
+		f.w.WriteHeader(status)
+	}
+
+	f.begun = f.begun || status >= http.StatusOK || status == http.StatusSwitchingProtocols
+}
+
+// Write implements interceptor.
+func (f *firstTry) Write(p []byte) (int, error) {
+	if f.header != nil && len(p) <= f.room {
+		f.writes, f.room = append(f.writes, append([]byte(nil), p...)), f.room-len(p)
+
+		return len(p), nil
+	}
+
+	if !f.sends() {
+		return len(p), nil
+	}
+
+	return f.w.Write(p)
+}
+
+func (f *firstTry) sends() bool {
+	f.begun = true
+	f.settle()
+
+	return f.replaced == nil
+}
+
+func (f *firstTry) hijacks() bool { return f.sends() }
+
+// settle tries the other release if a response is held, and sends that response unless the other has a better one.
+func (f *firstTry) settle() {
+	if f.header == nil {
+		return
+	}
+
+	header, later := f.header, f.w.Header().Clone()
+	f.header = nil
+
+	f.replaced = f.retry()
+	if f.replaced != nil {
+		return
+	}
+
+	replaceHeader(f.w, header)
+	f.w.WriteHeader(http.StatusNotFound)
+	replaceHeader(f.w, later)
+
+	for _, p := range f.writes {
+		_, _ = f.w.Write(p) // a later write fails too
+	}
+}
+
+// A secondTry sends a response only if it is better than a 404.
+type secondTry struct {
+	w        http.ResponseWriter
+	header   http.Header
+	cancel   context.CancelFunc
+	patience *time.Timer
+
+	decided, chosen bool
+}
+
+// WriteHeader implements interceptor.
+func (t *secondTry) WriteHeader(status int) {
+	if t.decided || (status < http.StatusOK && status != http.StatusSwitchingProtocols) {
+		return
+	}
+
+	if t.decide(status != http.StatusNotFound && status < http.StatusInternalServerError) {
+		t.w.WriteHeader(status)
+	}
+}
+
+// decide chooses a useful response that has begun in time, and abandons any other.
+func (t *secondTry) decide(useful bool) bool {
+	if t.decided {
+		return t.chosen
+	}
+
+	t.decided, t.chosen = true, t.patience.Stop() && useful
+
+	if t.chosen {
+		replaceHeader(t.w, t.header)
+	} else {
+		t.cancel()
+	}
+
+	return t.chosen
+}
+
+// Write implements interceptor.
+func (t *secondTry) Write(p []byte) (int, error) {
+	if !t.sends() {
+		return len(p), nil
+	}
+
+	return t.w.Write(p)
+}
+
+func (t *secondTry) sends() bool {
+	t.WriteHeader(http.StatusOK)
+
+	return t.chosen
+}
+
+func (t *secondTry) hijacks() bool { return t.decide(true) }
