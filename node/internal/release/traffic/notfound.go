@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// maxHeld is how much of a 404 response waits for the end of its handler. A longer one makes the handler wait instead.
-	maxHeld = 256 << 10
+	// maxHeld is how much of a 404 response waits for the end of its handler. Net/http buffers as much anyway. A longer
+	// response makes the handler wait instead.
+	maxHeld = 2 << 10
 	// secondTryTimeout is how long the other release gets to begin its response.
 	secondTryTimeout = 5 * time.Second
 )
@@ -137,8 +138,8 @@ type firstTry struct {
 
 	begun    bool
 	header   http.Header // of the held response; nil unless one is held
-	writes   [][]byte
-	room     int         // for further writes
+	body     []byte
+	limit    int         // of body
 	replaced http.Header // of the other release's response, if the client got that
 }
 
@@ -147,10 +148,10 @@ func (f *firstTry) WriteHeader(status int) {
 	switch {
 	case f.header != nil || f.replaced != nil:
 	case status == http.StatusNotFound && !f.begun:
-		f.header, f.room = f.w.Header().Clone(), maxHeld
+		f.header, f.limit = f.w.Header().Clone(), maxHeld
 
 		if length, err := strconv.Atoi(f.header.Get("Content-Length")); err == nil {
-			f.room = min(length, maxHeld) // net/http must refuse an excess
+			f.limit = min(length, maxHeld) // net/http must refuse an excess
 		}
 	default:
 		f.w.WriteHeader(status)
@@ -161,8 +162,8 @@ func (f *firstTry) WriteHeader(status int) {
 
 // Write implements interceptor.
 func (f *firstTry) Write(p []byte) (int, error) {
-	if f.header != nil && len(p) <= f.room {
-		f.writes, f.room = append(f.writes, append([]byte(nil), p...)), f.room-len(p)
+	if f.header != nil && len(f.body)+len(p) <= f.limit {
+		f.body = append(f.body, p...)
 
 		return len(p), nil
 	}
@@ -201,9 +202,7 @@ func (f *firstTry) settle() {
 	f.w.WriteHeader(http.StatusNotFound)
 	replaceHeader(f.w, later)
 
-	for _, p := range f.writes {
-		_, _ = f.w.Write(p) // a later write fails too
-	}
+	_, _ = f.w.Write(f.body) // it is only buffered
 }
 
 // A secondTry sends a response only if it is better than a 404.

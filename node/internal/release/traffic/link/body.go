@@ -88,7 +88,7 @@ func (b *body) LinkDelay() time.Duration {
 
 // Read implements [io.Reader].
 func (b *body) Read(p []byte) (int, error) {
-	if b.w.q.Body == onDemand {
+	if b.w.q.Body == onDemand && !b.closed.Load() {
 		b.ask.Do(func() { b.w.sendNow(opRead) })
 	}
 
@@ -117,13 +117,14 @@ func (b *body) readLocked(p []byte) (int, error) {
 	case err != nil:
 		b.err = err
 	case end != nil:
-		b.end(end)
+		return n, b.end(end)
 	}
 
 	return n, b.err
 }
 
-func (b *body) end(e *inputEnd) {
+// end returns the error with which the body ends.
+func (b *body) end(e *inputEnd) error {
 	if e.Canceled {
 		b.w.x.cancel() // before the handler gets the error, so that the gates blame the client
 	}
@@ -132,8 +133,16 @@ func (b *body) end(e *inputEnd) {
 		maps.Copy(b.request.Trailer, e.Trailer)
 	}
 
-	b.err = e.Failure.restore()
-	b.sawEOF.Store(b.err == io.EOF) //nolint:errorlint // a wrapped EOF is a failure
+	err := e.Failure.restore()
+
+	b.err = err
+	if !b.w.q.HTTP2 && b.w.q.Length > 0 && errors.Is(err, io.ErrUnexpectedEOF) {
+		b.err = io.EOF // net/http reports a short body once
+	}
+
+	b.sawEOF.Store(err == io.EOF) //nolint:errorlint // a wrapped EOF is a failure
+
+	return err
 }
 
 // Close implements [io.Closer]. Like an HTTP/1 server, it first discards a short rest.

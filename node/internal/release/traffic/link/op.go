@@ -33,6 +33,7 @@ const (
 	opHeader        // header; replaces that of the response
 	opStatus        // number
 	opWrite         // bytes
+	opSendfile      // bytes for io.ReaderFrom
 	opFlush         // the handler has flushed
 	opWriteDeadline // timeout; also a signal, for a write that is blocked
 	opRead          // the handler has begun to read the body

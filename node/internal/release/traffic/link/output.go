@@ -37,16 +37,16 @@ func (o *output) ops() batch {
 	return o.pending
 }
 
-// write adds the ops for one write, and sends those that fill a message.
-func write[T string | []byte](o *output, p T, borrow bool, cancel <-chan struct{}) (n int, err error) {
+// write adds the ops for one write in parts of up to limit bytes, and sends those that fill a message.
+func write[T string | []byte](o *output, p T, limit int) (n int, err error) {
 	for n < len(p) {
 		size := len(p) - n
-		if size > maxWrite {
-			size = min(maxWrite, size-minPart)
+		if size > limit {
+			size = min(limit, size-minPart)
 		}
 
 		if len(o.pending)+opHeaderSize+size > mux.FullFrame {
-			if err := o.send(borrow, cancel); err != nil {
+			if err := o.send(true, nil); err != nil {
 				return n, err
 			}
 		}
@@ -54,7 +54,7 @@ func write[T string | []byte](o *output, p T, borrow bool, cancel <-chan struct{
 		o.pending = append(o.ops().begin(opWrite, size), p[n:n+size]...)
 
 		if len(o.pending) >= mux.FullFrame/2 {
-			if err := o.send(borrow, cancel); err != nil {
+			if err := o.send(true, nil); err != nil {
 				return n, err
 			}
 		}

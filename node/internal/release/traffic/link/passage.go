@@ -1,6 +1,7 @@
 package link
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -41,7 +42,8 @@ type passage struct {
 	closed       bool       // the handler has closed conn
 	returned     bool       // w is no longer valid
 	bodyRead     bool       // the pump has reached the end of the body
-	bodyDeadline bool       // a read deadline was set for the body only
+	readDeadline time.Time  // as last set
+	bodyDeadline bool       // readDeadline is for the body only
 }
 
 // applyTimeouts replaces the timeouts of this node's server by those of the handler's.
@@ -51,8 +53,10 @@ func (p *passage) applyTimeouts(t *Terms) {
 		return
 	}
 
+	p.readDeadline = deadlineAfter(max(t.ReadTimeout, 0))
+
 	if t.ReadTimeout != server.ReadTimeout && p.mode != noBody {
-		_ = p.client.SetReadDeadline(deadlineAfter(max(t.ReadTimeout, 0)))
+		_ = p.client.SetReadDeadline(p.readDeadline)
 	}
 
 	if t.WriteTimeout != server.WriteTimeout {
@@ -118,6 +122,9 @@ func (p *passage) repeat(o op, arg []byte) error {
 		p.w.WriteHeader(status)
 	case opWrite:
 		p.report(p.write(arg))
+	case opSendfile:
+		_, err := io.Copy(p.w, struct{ io.Reader }{bytes.NewReader(arg)})
+		p.report(err)
 	case opFlush:
 		p.report(p.client.Flush())
 	case opWriteDeadline:
@@ -216,10 +223,7 @@ func (p *passage) finish() {
 	} else if p.interruptPump() && !p.http2 {
 		// The failed read has canceled the context of the connection, so no other request may use it.
 		p.closeAfterResponse()
-
-		if server, ok := p.r.Context().Value(http.ServerContextKey).(*http.Server); ok {
-			_ = p.client.SetReadDeadline(deadlineAfter(max(server.ReadTimeout, 0))) // the server drains a short body
-		}
+		_ = p.client.SetReadDeadline(p.readDeadline) // the server drains a short body
 	}
 
 	p.mu.Lock()
@@ -246,8 +250,8 @@ func (p *passage) Signal(message []byte) {
 	case o == opWriteDeadline:
 		_ = p.client.SetWriteDeadline(deadlineAfter(timeout))
 	case o == opReadDeadline, o == opBodyDeadline && !p.bodyRead:
-		p.bodyDeadline = o == opBodyDeadline
-		_ = p.client.SetReadDeadline(deadlineAfter(timeout))
+		p.bodyDeadline, p.readDeadline = o == opBodyDeadline, deadlineAfter(timeout)
+		_ = p.client.SetReadDeadline(p.readDeadline)
 	}
 }
 

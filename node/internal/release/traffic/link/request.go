@@ -61,7 +61,7 @@ func requestOf(w http.ResponseWriter, r *http.Request, c Cohort) *request {
 	}
 
 	switch {
-	case r.ContentLength == 0 && (http1 || r.Header.Get("Content-Length") == ""):
+	case r.ContentLength == 0 && r.Trailer == nil:
 	case expectsContinue(r):
 		q.Body = onDemand
 	default:

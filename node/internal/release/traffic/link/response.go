@@ -1,24 +1,23 @@
 package link
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
-// The bytes of a body that net/http buffers before it sends the response's header, and those from which it detects the type.
+// The bytes of a body that net/http buffers before it sends the response's header.
 const (
 	http1Buffer = 2 << 10
 	http2Buffer = 4 << 10
-	sniffLen    = 512
 )
 
 var errHTTP2Length = errors.New("http2: handler wrote more than declared Content-Length") // the text of net/http
@@ -38,6 +37,7 @@ type response struct {
 	written   int64
 	committed bool // net/http has sent the header
 	duplex    bool
+	encoded   bool // the header has a Transfer-Encoding
 	closing   bool // the header has "Connection: close"
 	trailers  bool // the header announces trailers
 	conn      *hijackedConn
@@ -66,15 +66,6 @@ func newResponse(x *exchange, q *request, r *http.Request) *response {
 	}
 
 	return w
-}
-
-// writer returns w with the optional interfaces of its protocol.
-func (w *response) writer() http.ResponseWriter {
-	if w.q.HTTP2 {
-		return http2Response{w}
-	}
-
-	return http1Response{w}
 }
 
 // Header implements [http.ResponseWriter].
@@ -110,6 +101,7 @@ func (w *response) begin(status int) {
 	}
 
 	w.status = status
+	w.encoded = w.header.Get("Transfer-Encoding") != ""
 	w.closing = w.header.Get("Connection") == "close"
 	w.trailers = len(w.header["Trailer"]) > 0
 
@@ -123,18 +115,26 @@ func (w *response) begin(status int) {
 	w.out.pending = w.out.ops().addNumber(opStatus, int64(status))
 }
 
-// commit precedes the op at which net/http sends the header.
-func (w *response) commit() {
+// commit precedes the op at which net/http sends the header. It is final if the handler has returned.
+func (w *response) commit(final bool) {
 	if w.committed {
 		return
 	}
 
 	w.committed = true
 
-	switch {
-	case w.q.HTTP2 || w.q.Body == noBody:
-	case w.q.Body == onDemand && !w.body.sawEOF.Load(),
-		w.q.Body == eager && !w.duplex && !w.closing && !w.q.Close && !w.body.beforeResponse():
+	if w.q.HTTP2 || w.q.Body == noBody {
+		return
+	}
+
+	if w.out.armed { // the timer would wait for the lock, while the rest of the body is awaited
+		_ = w.out.send(false, nil) // the next write fails too
+	}
+
+	delimited := w.declared >= 0 || (final && !w.trailers) || !w.allowsBody() || w.q.Method == http.MethodHead
+	closes := w.closing || w.q.Close || (w.q.Proto == "HTTP/1.0" && !delimited)
+
+	if (w.q.Body == onDemand && !w.body.sawEOF.Load()) || (w.q.Body == eager && !w.duplex && !closes && !w.body.beforeResponse()) {
 		w.out.pending = w.out.ops().add(opCloseAfter)
 	}
 }
@@ -159,42 +159,45 @@ func writeBody[T string | []byte](w *response, p T) (int, error) {
 		return 0, nil
 	}
 
-	if w.status < http.StatusOK || w.status == http.StatusNoContent || w.status == http.StatusNotModified {
+	if !w.allowsBody() {
 		return 0, http.ErrBodyNotAllowed
 	}
 
-	refusal := w.count(len(p))
+	complete := w.written == w.declared
+	w.written += int64(len(p))
+	limit := maxWrite
+
+	switch excess := w.declared >= 0 && w.written > w.declared; {
+	case excess && !w.q.HTTP2:
+		if complete {
+			_, _ = write(&w.out, "x", limit) // net/http refuses that too, and then closes the connection
+		}
+
+		return 0, http.ErrContentLength
+	case excess && w.committed && w.declared > 0:
+		return 0, errHTTP2Length
+	case excess:
+		limit = mux.MaxMessage / 2 // net/http accepts the write, but would refuse its later parts
+	}
+
+	if w.written > http2Buffer || (w.written > http1Buffer && !w.q.HTTP2) {
+		w.commit(false)
+	}
 
 	if err := w.x.writeError(); err != nil {
-		return 0, cmp.Or(refusal, err)
+		return 0, err
 	}
 
-	n, err := write(&w.out, p, true, nil) // also after a refusal, which has effects on the connection
+	n, err := write(&w.out, p, limit)
 	if w.committed {
 		w.out.sendSoon()
-	}
-
-	if refusal != nil {
-		return 0, refusal
 	}
 
 	return n, err
 }
 
-// count adds a write to the length of the body. It returns an error if net/http refuses the write.
-func (w *response) count(size int) error {
-	w.written += int64(size)
-
-	switch excess := w.declared >= 0 && w.written > w.declared; {
-	case excess && !w.q.HTTP2:
-		return http.ErrContentLength
-	case excess && w.committed && w.declared > 0:
-		return errHTTP2Length
-	case w.written > http2Buffer, w.written > http1Buffer && !w.q.HTTP2:
-		w.commit()
-	}
-
-	return nil
+func (w *response) allowsBody() bool {
+	return w.status >= http.StatusOK && w.status != http.StatusNoContent && w.status != http.StatusNotModified
 }
 
 // Flush implements [http.Flusher].
@@ -210,7 +213,7 @@ func (w *response) FlushError() error {
 	}
 
 	w.begin(http.StatusOK)
-	w.commit()
+	w.commit(false)
 	w.out.pending = w.out.ops().add(opFlush)
 
 	return cmp.Or(w.out.send(true, nil), w.x.writeError())
@@ -292,7 +295,7 @@ func (w *response) finish(returned bool) {
 
 	if returned {
 		w.begin(http.StatusOK)
-		w.commit()
+		w.commit(true)
 
 		if w.hasTrailers() {
 			w.addHeader()
@@ -312,79 +315,4 @@ func (w *response) hasTrailers() bool {
 	}
 
 	return w.trailers
-}
-
-// An http2Response has the interfaces of a response on HTTP/2.
-type http2Response struct{ *response }
-
-// Push implements [http.Pusher], as for a client that has disabled it.
-func (http2Response) Push(string, *http.PushOptions) error { return http.ErrNotSupported }
-
-// An http1Response has the interfaces of a response on HTTP/1.
-type http1Response struct{ *response }
-
-// ReadFrom implements [io.ReaderFrom]. Without TLS, net/http flushes once it knows the content type, and then does not buffer
-// a body that needs no chunks.
-func (w http1Response) ReadFrom(r io.Reader) (int64, error) {
-	if !w.q.Sendfile {
-		return io.Copy(w.response, struct{ io.Reader }{r})
-	}
-
-	var n int64
-
-	if !w.committed {
-		first, err := io.Copy(w.response, io.LimitReader(r, sniffLen))
-		if err != nil || first < sniffLen {
-			return first, err
-		}
-
-		n = first
-	}
-
-	w.Flush()
-
-	var to io.Writer = w.response
-	if w.declared >= 0 || w.q.Proto == "HTTP/1.0" {
-		to = flushingWriter{w.response}
-	}
-
-	rest, err := io.Copy(to, struct{ io.Reader }{r})
-
-	return n + rest, err
-}
-
-type flushingWriter struct{ w *response }
-
-// Write implements [io.Writer].
-func (f flushingWriter) Write(p []byte) (int, error) {
-	n, err := f.w.Write(p)
-	if err != nil {
-		return n, err
-	}
-
-	return n, f.w.FlushError()
-}
-
-// Hijack implements [http.Hijacker].
-func (w http1Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	w.out.lock.acquire()
-	defer w.out.lock.release()
-
-	if w.conn != nil {
-		return nil, nil, http.ErrHijacked
-	}
-
-	if w.status != 0 {
-		w.commit()
-	}
-
-	w.out.pending = w.out.ops().add(opHijack)
-	if err := w.out.send(false, nil); err != nil {
-		return nil, nil, err
-	}
-
-	w.conn = &hijackedConn{x: w.x, in: &w.body.input, out: &w.out, local: AddrOf(w.q.Local), remote: AddrOf(w.q.Remote)}
-	w.x.hijacked.Store(true)
-
-	return w.conn, bufio.NewReadWriter(bufio.NewReader(cancelingReader{w.conn}), bufio.NewWriter(w.conn)), nil
 }

@@ -1,0 +1,100 @@
+package link
+
+import (
+	"bufio"
+	"cmp"
+	"io"
+	"net"
+	"net/http"
+)
+
+// sniffLen is the number of bytes from which net/http detects a content type.
+const sniffLen = 512
+
+// writer returns w with the optional interfaces of its protocol.
+func (w *response) writer() http.ResponseWriter {
+	if w.q.HTTP2 {
+		return http2Response{w}
+	}
+
+	return http1Response{w}
+}
+
+// An http2Response has the interfaces of a response on HTTP/2.
+type http2Response struct{ *response }
+
+// Push implements [http.Pusher], as for a client that has disabled it.
+func (http2Response) Push(string, *http.PushOptions) error { return http.ErrNotSupported }
+
+// An http1Response has the interfaces of a response on HTTP/1.
+type http1Response struct{ *response }
+
+// ReadFrom implements [io.ReaderFrom]. Without TLS, net/http flushes once it knows the content type, and then copies a body
+// that needs no chunks straight to the socket.
+func (w http1Response) ReadFrom(r io.Reader) (n int64, err error) {
+	if w.q.Sendfile && !w.committed {
+		n, err = io.Copy(w.response, io.LimitReader(r, sniffLen))
+		if err != nil || n < sniffLen {
+			return n, err
+		}
+	}
+
+	var to io.Writer = w.response
+
+	if w.q.Sendfile {
+		w.Flush()
+
+		unchunked := (w.declared >= 0 && !w.encoded) || w.q.Proto == "HTTP/1.0"
+		if unchunked && w.allowsBody() && w.q.Method != http.MethodHead {
+			to = sendfileWriter{w.response}
+		}
+	}
+
+	rest, err := io.Copy(to, struct{ io.Reader }{r})
+
+	return n + rest, err
+}
+
+// A sendfileWriter bypasses the buffers of a response. It takes the small writes of [io.Copy].
+type sendfileWriter struct{ w *response }
+
+// Write implements [io.Writer].
+func (s sendfileWriter) Write(p []byte) (int, error) {
+	out := &s.w.out
+
+	out.lock.acquire()
+	defer out.lock.release()
+
+	s.w.written += int64(len(p))
+	out.pending = append(out.ops().begin(opSendfile, len(p)), p...)
+
+	if err := cmp.Or(out.send(true, nil), s.w.x.writeError()); err != nil {
+		return 0, err
+	}
+
+	return len(p), nil
+}
+
+// Hijack implements [http.Hijacker].
+func (w http1Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	w.out.lock.acquire()
+	defer w.out.lock.release()
+
+	if w.conn != nil {
+		return nil, nil, http.ErrHijacked
+	}
+
+	if w.status != 0 {
+		w.commit(false)
+	}
+
+	w.out.pending = w.out.ops().add(opHijack)
+	if err := w.out.send(false, nil); err != nil {
+		return nil, nil, err
+	}
+
+	w.conn = &hijackedConn{x: w.x, in: &w.body.input, out: &w.out, local: AddrOf(w.q.Local), remote: AddrOf(w.q.Remote)}
+	w.x.hijacked.Store(true)
+
+	return w.conn, bufio.NewReadWriter(bufio.NewReader(cancelingReader{w.conn}), bufio.NewWriter(w.conn)), nil
+}
