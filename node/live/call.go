@@ -97,8 +97,17 @@ func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}, m
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
+	if f.Expires != 0 { // a resent call may have spent much of the deduplication window on a slow link
+		ctx, cancel = context.WithDeadline(ctx, s.opened.Add(time.Duration(f.Expires)*time.Second))
+		defer cancel()
+	}
+
 	if previous != nil {
 		<-previous
+	}
+
+	if ctx.Err() != nil {
+		return nil, errLate
 	}
 
 	g, err := s.grant(ctx, f, f.Name, f.ReplyVersion, Read, Write)
@@ -145,7 +154,7 @@ func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}, m
 // checkLogin refuses a call that the page made while logged in as another member. The call may already have run under that
 // member's request IDs.
 func checkLogin(f *frame, member string) error {
-	hash := sha256.Sum256([]byte(protocol + " login " + member))
+	hash := sha256.Sum256([]byte(legacyProtocol + " login " + member))
 
 	login := hex.EncodeToString(hash[:16])
 	if f.Login == "" || f.Login == login {

@@ -10,9 +10,12 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// protocol names the frames that docs/internals/streams.md describes. Pages outlive releases, so fields may be added
-// but never changed, and unknown ones are ignored.
-const protocol = "segue.1"
+// The subprotocols that docs/internals/streams.md describes. Pages outlive releases, so fields may be added but never
+// changed, and unknown ones are ignored.
+const (
+	protocol       = "segue.2"
+	legacyProtocol = "segue.1" // of the module of Segue 0.5.0, and of a client that names none
+)
 
 // Types of the events that a socket has beyond those of the gateway.
 const (
@@ -47,14 +50,15 @@ type frame struct {
 	MessageVersion uint32          `json:"messageVersion"`
 	ReplyVersion   uint32          `json:"replyVersion"`
 	RequestID      string          `json:"requestId"`
-	Login          string          `json:"login"` // if set, the call runs only if this is the hash of its member
+	Login          string          `json:"login"`   // if set, the call runs only if this is the hash of its member
+	Expires        uint32          `json:"expires"` // if set, the call's deadline in seconds after the socket's greeting
 }
 
 // parseFrame fails only for a violation of the protocol. Its errors quote no input, and fit into a close frame.
 func parseFrame(text []byte) (*frame, error) {
 	f := &frame{}
 	if json.Unmarshal(text, f) != nil {
-		return nil, errors.New("a frame must be a JSON object of protocol " + protocol)
+		return nil, errors.New("a frame must be a JSON object with the fields of a request")
 	}
 
 	switch f.Op {

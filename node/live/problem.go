@@ -33,7 +33,10 @@ type pageError struct {
 // Error returns the message.
 func (e *pageError) Error() string { return e.Message }
 
-var errForbidden = &pageError{Code: apiwire.CodeForbidden, Message: "access denied"}
+var (
+	errForbidden = &pageError{Code: apiwire.CodeForbidden, Message: "access denied"}
+	errLate      = &pageError{Code: segue.ErrDeadline.Code(), Message: "the call timed out before it could start", Retry: true}
+)
 
 // invalid explains why this node cannot accept a request.
 func invalid(err error) *pageError {

@@ -128,6 +128,8 @@ type site struct {
 	url     string
 	refusal atomic.Pointer[error]
 	memory  atomic.Uint64 // MiB that the edge uses, of 100
+
+	protocols []string // that further pages offer
 }
 
 func (s *site) authorize(r *http.Request, a live.Access) (string, error) {
@@ -217,7 +219,7 @@ func (s *site) dial(user, origin string) (*websocket.Conn, int) {
 	s.t.Helper()
 
 	conn, resp, err := websocket.Dial(s.t.Context(), s.url+"socket", &websocket.DialOptions{
-		HTTPClient: s.edge.HTTPClient(), HTTPHeader: http.Header{"Cookie": {user}, "Origin": {origin}},
+		HTTPClient: s.edge.HTTPClient(), HTTPHeader: http.Header{"Cookie": {user}, "Origin": {origin}}, Subprotocols: s.protocols,
 	})
 	if resp == nil {
 		s.t.Fatal(err)

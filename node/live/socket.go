@@ -1,16 +1,13 @@
 package live
 
 import (
-	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"github.com/coder/websocket"
 	"golang.org/x/time/rate"
@@ -23,12 +20,13 @@ import (
 )
 
 const (
-	heartbeat   = 5 * time.Second
-	maxSilence  = 3 * heartbeat // a page that does not answer, or does not read, for this long is disconnected
-	maxBuffered = 16 << 10      // bytes of a message that are copied, to be sent as one frame
+	heartbeat  = 5 * time.Second
+	maxSilence = 4 * heartbeat // a page that sends nothing for this long has left three heartbeats unanswered
+	// The write of a heartbeat may block for long although the page is reading: the buffers of a proxy and of the
+	// kernel hold megabytes, and accept more only when a slow link has carried much of that.
+	maxStall = 5 * time.Minute
+	maxRead  = 1 << 10 // bytes of a frame that are awaited at once
 )
-
-var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // A socket is the connection of one page. It has no send queue: each request writes for itself, so a slow page
 // holds back only its own subscriptions.
@@ -36,8 +34,12 @@ type socket struct {
 	h       *Handler
 	request *http.Request
 	conn    *websocket.Conn
-	writing chan struct{} // a lock, so that only one message at a time is buffered
-	silent  atomic.Int32  // heartbeats since the page's last frame
+	legacy  bool // the page speaks [legacyProtocol]
+	opened  time.Time
+
+	writing   chan struct{} // a lock, so that the pieces of an event are adjacent
+	rejecting chan struct{} // a semaphore for the reports of requests that were not started
+	silence   *time.Timer   // closes the socket
 
 	mu            sync.Mutex // guards the fields below
 	subscriptions map[uint32]context.CancelCauseFunc
@@ -51,7 +53,9 @@ func newSocket(h *Handler, r *http.Request, conn *websocket.Conn) *socket {
 	conn.SetReadLimit(int64(h.cfg.MaxFrameBytes))
 
 	return &socket{
-		h: h, request: r, conn: conn, writing: make(chan struct{}, 1), memory: membudget.Claim{Pool: h.node.Memory},
+		h: h, request: r, conn: conn, legacy: conn.Subprotocol() != protocol, opened: time.Now(),
+		writing: make(chan struct{}, 1), rejecting: make(chan struct{}, maxCalls+h.cfg.MaxSubscriptions),
+		memory:        membudget.Claim{Pool: h.node.Memory},
 		subscriptions: map[uint32]context.CancelCauseFunc{}, lastCalls: map[segue.Address]chan struct{}{},
 	}
 }
@@ -62,6 +66,9 @@ func (s *socket) serve(ctx context.Context) {
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	s.silence = time.AfterFunc(maxSilence, cancel)
+	defer s.silence.Stop()
 
 	s.send(ctx, 0, eventOf(eventHello, fmt.Appendf(nil, `{"calls":%d,"bytes":%d}`, maxCalls, s.h.cfg.MaxFrameBytes)))
 
@@ -101,12 +108,15 @@ func (s *socket) read(ctx context.Context) {
 	limiter := rate.NewLimiter(rate.Limit(s.h.cfg.Rate), s.h.cfg.Rate+s.h.cfg.MaxSubscriptions)
 
 	for limiter.Wait(ctx) == nil {
-		_, text, err := s.conn.Read(ctx)
+		_, r, err := s.conn.Reader(ctx)
 		if err != nil {
 			return
 		}
 
-		s.silent.Store(0)
+		text, err := io.ReadAll(progressReader{r, s.silence})
+		if err != nil {
+			return
+		}
 
 		f, err := parseFrame(text)
 		if err != nil {
@@ -117,6 +127,20 @@ func (s *socket) read(ctx context.Context) {
 
 		s.dispatch(ctx, f)
 	}
+}
+
+// A progressReader restarts a socket's silence timer as a frame arrives. On a slow link, the page's answers to
+// heartbeats wait behind that frame.
+type progressReader struct {
+	frame   io.Reader
+	silence *time.Timer
+}
+
+// Read implements [io.Reader].
+func (r progressReader) Read(p []byte) (int, error) {
+	r.silence.Reset(maxSilence)
+
+	return r.frame.Read(p[:min(len(p), maxRead)]) // it waits until its argument is full
 }
 
 func (s *socket) dispatch(ctx context.Context, f *frame) {
@@ -133,67 +157,30 @@ func (s *socket) dispatch(ctx context.Context, f *frame) {
 	}
 
 	if err != nil {
-		s.report(ctx, f.ID, eventEnd, err)
+		s.reject(ctx, f.ID, err)
 	}
 }
 
-// beat sends a heartbeat, and reports whether the page is alive. It is a message, because a script cannot see a ping.
+// reject reports a request that was not started. The report may wait behind a long answer, and meanwhile the socket
+// must be read, or the page would seem silent.
+func (s *socket) reject(ctx context.Context, id uint32, err error) {
+	select {
+	case s.rejecting <- struct{}{}:
+		go func() {
+			s.report(ctx, id, eventEnd, err)
+			<-s.rejecting
+		}()
+	case <-ctx.Done():
+	}
+}
+
+// beat sends a heartbeat, and reports whether it was written. It is a message, because a script cannot see a ping.
 func (s *socket) beat(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, maxSilence)
+	ctx, cancel := context.WithTimeout(ctx, maxStall)
 	defer cancel()
 
-	missed := s.silent.Add(1)
-
-	return time.Duration(missed)*heartbeat <= maxSilence && s.conn.Write(ctx, websocket.MessageText, []byte("0\n")) == nil
+	return s.conn.Write(ctx, websocket.MessageText, []byte("0\n")) == nil
 }
 
 // redirect makes the page continue on another node.
 func (s *socket) redirect() { _ = s.conn.Close(websocket.StatusServiceRestart, "") }
-
-// send writes the events of one request as one message, unless ctx has ended. It reports whether the write succeeded.
-func (s *socket) send(ctx context.Context, id uint32, events ...[]byte) bool {
-	s.writing <- struct{}{}
-	defer func() { <-s.writing }()
-
-	if ctx.Err() != nil {
-		return false
-	}
-
-	buffer := writeBuffers.Get().(*[]byte)
-	defer writeBuffers.Put(buffer)
-
-	*buffer = append(strconv.AppendUint((*buffer)[:0], uint64(id), 10), '\n')
-
-	// Canceling a write would close the whole socket. The heartbeat ends one that stalls.
-	ctx = context.WithoutCancel(ctx)
-
-	for i, event := range events {
-		if len(*buffer)+len(event) > maxBuffered {
-			return s.writeFragments(ctx, append([][]byte{*buffer}, events[i:]...))
-		}
-
-		*buffer = append(*buffer, event...)
-	}
-
-	return s.conn.Write(ctx, websocket.MessageText, validText(*buffer)) == nil
-}
-
-// writeFragments writes one message without copying its parts, which many pages may share.
-func (s *socket) writeFragments(ctx context.Context, parts [][]byte) bool {
-	w, err := s.conn.Writer(ctx, websocket.MessageText)
-
-	for i := 0; err == nil && i < len(parts); i++ {
-		_, err = w.Write(validText(parts[i]))
-	}
-
-	return err == nil && w.Close() == nil
-}
-
-// validText replaces invalid UTF-8, which a json.RawMessage may hold. A browser would close the socket on it after each reconnect.
-func validText(text []byte) []byte {
-	if utf8.Valid(text) {
-		return text
-	}
-
-	return bytes.ToValidUTF8(text, []byte("\uFFFD"))
-}
