@@ -14,7 +14,7 @@ import (
 func (sub *subscription) attach(ctx context.Context, g *grant) {
 	if !g.absent && g.kind.Handlers[presence.RenewMessage] != nil {
 		sub.lease = sub.socket.h.node.Presence.Hold(ctx, presence.Target{Addr: g.addr}, g.access.Member, func(error) {
-			sub.end(errForbidden)
+			sub.end(errNotAdmitted)
 		})
 	}
 }

@@ -2,8 +2,6 @@ package live
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"time"
 
@@ -151,15 +149,13 @@ func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}, m
 	return reply, nil
 }
 
-// checkLogin refuses a call that the page made while logged in as another member. The call may already have run under that
-// member's request IDs.
+// checkLogin refuses a call that the page made while logged in as another member. The call was meant for that member, and
+// may already have run under its request IDs.
 func checkLogin(f *frame, member string) error {
-	hash := sha256.Sum256([]byte(legacyProtocol + " login " + member))
-
-	login := hex.EncodeToString(hash[:16])
+	login := hashOf("login", member)
 	if f.Login == "" || f.Login == login {
 		return nil
 	}
 
-	return &pageError{Code: apiwire.CodeForbidden, Message: "the login has changed", Retry: true, Login: login}
+	return &pageError{Code: apiwire.CodeForbidden, Message: "the login has changed", Retry: f.Login == unknownLogin, Login: login}
 }

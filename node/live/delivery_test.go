@@ -42,14 +42,12 @@ func TestAnOlderVersionHidesARenamedField(t *testing.T) {
 func TestACallIsTiedToItsLogin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const login = `"login":"911e4c8d6ad45a90388f8728c0f573a7"` // the hash for the member ada; all releases must agree on it
-
 		s, call := newSite(t), saying("hi")+`,"requestId":"r",`
 		ada := s.open("ada")
-		ada.send("call", call+`"login":"?"`).expect("^end.*" + login)
-		ada.send("call", call+login).expect("^answer")
-		s.open("bob").send("call", call+login).expect(forbidden)
-		s.open("ada").send("call", call+login).expect("^answer")
+		ada.send("call", call+`"login":"?"`).expect("^end.*" + adasLogin)
+		ada.send("call", call+adasLogin).expect("^answer")
+		s.open("bob").send("call", call+adasLogin).expect(forbidden)
+		s.open("ada").send("call", call+adasLogin).expect("^answer")
 		s.expectRoom("lobby", 1)
 	})
 }

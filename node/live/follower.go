@@ -55,8 +55,7 @@ func (fo *follower) open(ctx context.Context, f *frame) (*follow.Relay, error) {
 		}
 	}
 
-	fo.attach(ctx, g)
-	fo.recheck(ctx)
+	fo.begin(ctx, g)
 
 	return relay, nil
 }

@@ -1,6 +1,8 @@
 package live
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +24,9 @@ const (
 	eventHello = "hello"
 	eventEnd   = "end" // a request has failed
 )
+
+// unknownLogin matches no member. The module sends it to learn the login of a call.
+const unknownLogin = "?"
 
 type op string
 
@@ -82,6 +87,20 @@ func parseFrame(text []byte) (*frame, error) {
 
 func eventOf(name string, data []byte) []byte {
 	return apiwire.Frame{Event: name, Data: apiwire.DataLine(data)}.Append(nil)
+}
+
+// helloOf returns a socket's greeting. A page only compares releases, so it gets a hash.
+func helloOf(release string, maxFrameBytes int) []byte {
+	data := fmt.Appendf(nil, `{"calls":%d,"bytes":%d,"release":%q}`, maxCalls, maxFrameBytes, hashOf("release", release))
+
+	return eventOf(eventHello, data)
+}
+
+// hashOf returns a name as pages see it. All releases must agree on the result.
+func hashOf(purpose, name string) string {
+	hash := sha256.Sum256([]byte(legacyProtocol + " " + purpose + " " + name))
+
+	return hex.EncodeToString(hash[:16])
 }
 
 // answerOf returns the event of an answer in parts, so that the answer is not copied.

@@ -3,6 +3,7 @@ package live
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,17 +25,18 @@ const authorizeTimeout = 10 * time.Second
 type grant struct {
 	*endpoint
 
-	access  Access
-	addr    segue.Address
-	version schema.Version // in which the page wants replies or events
-	quoted  bool
+	access         Access
+	addr           segue.Address
+	messageVersion schema.Version // in which the page sends its message
+	version        schema.Version // in which the page wants replies or events
+	quoted         bool
 }
 
 // grant looks up an endpoint with one of the given actions, and has [Config].Authorize check the access.
 func (s *socket) grant(ctx context.Context, f *frame, name string, version uint32, actions ...Action) (*grant, error) {
 	e := s.h.endpoints[f.Kind+"."+name]
 	if e == nil {
-		return nil, invalid(fmt.Errorf("%.130q is not listed in live.Config.Expose: %w", f.Kind+"."+name, segue.ErrUnknownMessage))
+		return nil, unsupported(fmt.Errorf("%.130q is not listed in live.Config.Expose: %w", f.Kind+"."+name, segue.ErrUnknownMessage))
 	}
 
 	if !slices.Contains(actions, e.action) {
@@ -54,10 +56,22 @@ func (s *socket) grant(ctx context.Context, f *frame, name string, version uint3
 
 	g.version, err = e.out.Resolve(version)
 	if err != nil {
-		return nil, invalid(fmt.Errorf("%s.%s: %w", f.Kind, name, err))
+		return nil, unsupported(fmt.Errorf("%s.%s: %w", f.Kind, name, err))
+	}
+
+	g.messageVersion, err = e.in.Resolve(f.MessageVersion)
+	if err != nil {
+		return nil, unsupported(fmt.Errorf("message %q: %w", name, err))
 	}
 
 	g.access.Member, err = s.authorize(ctx, g.access)
+	if errors.Is(err, errForbidden) {
+		return nil, s.refused(ctx, f)
+	}
+
+	if err == nil && s.legacy {
+		s.lastAllowed.Store(&g.access)
+	}
 
 	return g, err
 }
@@ -95,12 +109,9 @@ func (g *grant) fill(q *router.Request, f *frame, pool *membudget.Pool) error {
 	var message any
 
 	if g.in != nil {
-		from, err := g.in.Resolve(f.MessageVersion)
-		if err != nil {
-			return invalid(fmt.Errorf("message %q: %w", f.Name, err))
-		}
+		var err error
 
-		message, err = g.in.DecodeJSONFrom(f.Message, from)
+		message, err = g.in.DecodeJSONFrom(f.Message, g.messageVersion)
 		if err != nil {
 			return invalid(fmt.Errorf("message %q: %w", f.Name, codec.BadRequest(err)))
 		}

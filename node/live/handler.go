@@ -35,6 +35,7 @@ type Handler struct {
 	endpoints map[string]*endpoint // by each of their names
 	versions  string               // of the endpoints, as the query of a URL
 	module    string
+	hello     []byte // the first event of each socket
 
 	notices        notices
 	sockets        atomic.Int64
@@ -71,6 +72,7 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	h.notices.of = map[<-chan struct{}]*notice{}
 	h.versions = versions.Encode()
 	h.module = strings.Replace(moduleSource, `"{{versions}}"`, strconv.Quote(h.versions), 1)
+	h.hello = helloOf(g.Router.Host.Release, cfg.MaxFrameBytes)
 
 	return h, nil
 }

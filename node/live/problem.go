@@ -23,7 +23,8 @@ type pageError struct {
 	Data    *json.RawMessage `json:"data,omitempty"`
 
 	Retry     bool `json:"retry,omitempty"`     // the same request may succeed later
-	Elsewhere bool `json:"elsewhere,omitempty"` // it may succeed on a node of another release
+	Elsewhere bool `json:"elsewhere,omitempty"` // it may succeed on a node of another release, or on a new socket
+	Final     bool `json:"final,omitempty"`     // the process has refused the member, so no other socket would help
 	Ran       bool `json:"ran,omitempty"`       // the handler has run
 	Unknown   bool `json:"unknown,omitempty"`   // the handler may have run
 
@@ -34,16 +35,22 @@ type pageError struct {
 func (e *pageError) Error() string { return e.Message }
 
 var (
-	errForbidden = &pageError{Code: apiwire.CodeForbidden, Message: "access denied"}
-	errLate      = &pageError{Code: segue.ErrDeadline.Code(), Message: "the call timed out before it could start", Retry: true}
+	errForbidden   = &pageError{Code: apiwire.CodeForbidden, Message: "access denied"}
+	errNotAdmitted = &pageError{Code: apiwire.CodeForbidden, Message: errForbidden.Message, Final: true} // by the presence handler
+	errLate        = &pageError{Code: segue.ErrDeadline.Code(), Message: "the call timed out before it could start", Retry: true}
 )
 
 // invalid explains why this node cannot accept a request.
 func invalid(err error) *pageError {
-	return &pageError{
-		Code: segue.CodeOf(err), Message: codec.Clip(err.Error()),
-		Elsewhere: errors.Is(err, segue.ErrNotYetServed) || errors.Is(err, segue.ErrUnknownMessage),
-	}
+	return &pageError{Code: segue.CodeOf(err), Message: codec.Clip(err.Error())}
+}
+
+// unsupported explains that this node's release lacks a name or a version, which another release may have.
+func unsupported(err error) *pageError {
+	e := invalid(err)
+	e.Elsewhere = true
+
+	return e
 }
 
 // redact keeps the text only of a declared error. Others may quote a state, a panic or the names of nodes.

@@ -2,11 +2,11 @@ package live
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -36,6 +36,9 @@ type socket struct {
 	conn    *websocket.Conn
 	legacy  bool // the page speaks [legacyProtocol]
 	opened  time.Time
+
+	firstFrame  time.Time              // set before any request starts
+	lastAllowed atomic.Pointer[Access] // the latest access that a legacy page was granted
 
 	writing   chan struct{} // a lock, so that the pieces of an event are adjacent
 	rejecting chan struct{} // a semaphore for the reports of requests that were not started
@@ -70,7 +73,7 @@ func (s *socket) serve(ctx context.Context) {
 	s.silence = time.AfterFunc(maxSilence, cancel)
 	defer s.silence.Stop()
 
-	s.send(ctx, 0, eventOf(eventHello, fmt.Appendf(nil, `{"calls":%d,"bytes":%d}`, maxCalls, s.h.cfg.MaxFrameBytes)))
+	s.send(ctx, 0, s.h.hello)
 
 	// Timers and shared notices supervise the socket, which saves the stack of a further goroutine.
 	ignoreServer := s.h.notices.after(node.Stopping(ctx), func() {
@@ -123,6 +126,10 @@ func (s *socket) read(ctx context.Context) {
 			_ = s.conn.Close(websocket.StatusPolicyViolation, err.Error())
 
 			return
+		}
+
+		if s.firstFrame.IsZero() {
+			s.firstFrame = time.Now()
 		}
 
 		s.dispatch(ctx, f)

@@ -90,25 +90,32 @@ func (sub *subscription) finish(ctx context.Context, cause error) {
 func (sub *subscription) reauthorize(ctx context.Context) error {
 	for _, g := range sub.grants {
 		member, err := sub.socket.authorize(ctx, g.access)
-		if err != nil {
+		if err != nil && !errors.Is(err, errForbidden) {
 			return err
 		}
 
 		if member != g.access.Member {
-			return errForbidden
+			return sub.socket.revoked()
 		}
 	}
 
 	return nil
 }
 
-// recheck calls reauthorize periodically until ctx ends.
-func (sub *subscription) recheck(ctx context.Context) {
+// begin attaches the member and calls reauthorize periodically, until ctx ends. It tells the page that the subscription
+// is accepted, because a stream may have nothing to send.
+func (sub *subscription) begin(ctx context.Context, g *grant) {
+	sub.attach(ctx, g)
+
 	every(ctx, sub.socket.h.cfg.Recheck, func() {
 		if err := isolate(func() error { return sub.reauthorize(ctx) }); err != nil {
 			sub.end(err)
 		}
 	})
+
+	if !sub.socket.legacy {
+		sub.socket.send(ctx, sub.id)
+	}
 }
 
 // deliver sends events or a temporary error, and reports whether the subscription continues.
@@ -140,8 +147,7 @@ func (sub *subscription) watch(ctx context.Context, f *frame) error {
 	}
 
 	sub.grants = []*grant{g}
-	sub.attach(ctx, g)
-	sub.recheck(ctx)
+	sub.begin(ctx, g)
 
 	answers := watch.PrivateResults(ctx, w, g.reply)
 	if g.filter == nil {
