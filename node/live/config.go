@@ -44,7 +44,7 @@ type Config struct {
 
 	// Authorize returns the member as which a page may have an access, in 1 to 256 bytes. Required. The request is
 	// the one that opened the socket. Authorize is called for each call and subscription, and again while a
-	// subscription lasts.
+	// subscription lasts. After a refusal, the page asks again on a new socket, which has its current cookies.
 	//
 	// An error or an empty member refuses the access; the page does not get the error's text. After a temporary
 	// error, such as one that wraps segue.ErrRetry or context.DeadlineExceeded, the page tries again.

@@ -1,4 +1,4 @@
-/** In the state "mismatched", the node's release lacks a name or version of this page, and other nodes are tried. */
+/** In the state "mismatched", the node's release refuses a request that another may accept, and other nodes are tried. */
 export type State = "connecting" | "open" | "reconnecting" | "mismatched" | "closed";
 
 /** The address of a process: its kind and key. */
