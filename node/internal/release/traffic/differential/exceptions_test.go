@@ -167,6 +167,11 @@ func hideReadAhead(c *comparison) {
 
 	c.hideClient(event.breaks) // the server may close the connection without awaiting the rest of the body
 
+	if c.Chunked && c.has(abort, crash) { // what the server has buffered is sent at that close
+		last := c.direct.Handler[len(c.direct.Handler)-1].At
+		c.hideClient(func(e event) bool { return e.At >= last })
+	}
+
 	timed := c.Timeouts.Read != 0 || c.has(readDeadline)
 	if c.has(enableDuplex) || c.Protocol == http10 || timed {
 		c.hideReuse()
@@ -184,7 +189,7 @@ func hideReadAhead(c *comparison) {
 	c.hideFrom(min(firstEvent(c.direct.Handler, topicRead, "i/o timeout"), c.departure()))
 }
 
-var connectionField = regexp.MustCompile(`"Connection":\["(close|keep-alive)"\] ?`)
+var connectionField = regexp.MustCompile(`"Connection":\["[^"]*"\] ?`)
 
 // hideReuse hides whether the connection stays open.
 func (c *comparison) hideReuse() {

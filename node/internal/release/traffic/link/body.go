@@ -73,12 +73,12 @@ type body struct {
 	request *http.Request
 	ask     sync.Once // tells the client's node what to do with a body that is read on demand
 	closing chan struct{}
-	closed  atomic.Bool
-	sawEOF  atomic.Bool
 
-	// The fields below are guarded by input.lock.
-	remaining int64 // negative if unknown
-	err       error
+	closed    atomic.Bool
+	sawEOF    atomic.Bool
+	readToEnd atomic.Bool  // a Read, not a discard, has seen the end
+	remaining atomic.Int64 // negative if unknown
+	err       error        // guarded by input.lock
 }
 
 // LinkDelay returns how much longer reads have waited than they would have on the client's node.
@@ -95,7 +95,12 @@ func (b *body) Read(p []byte) (int, error) {
 	b.lock.acquire()
 	defer b.lock.release()
 
-	return b.readLocked(p)
+	n, err := b.readLocked(p)
+	if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+		b.readToEnd.Store(true)
+	}
+
+	return n, err
 }
 
 func (b *body) readLocked(p []byte) (int, error) {
@@ -109,7 +114,7 @@ func (b *body) readLocked(p []byte) (int, error) {
 	}
 
 	n, end, err := b.read(p, opBodyEnd, b.closing)
-	b.remaining -= int64(n)
+	b.remaining.Add(-int64(n))
 
 	switch {
 	case errors.Is(err, mux.ErrCanceled):
@@ -171,7 +176,7 @@ func (b *body) Close() error {
 	var err error
 
 	needless := b.w.q.Close && b.w.q.Length > 0
-	if unasked || (!b.closed.Load() && !needless && b.remaining <= maxDiscard) {
+	if unasked || (!b.closed.Load() && !needless && b.remaining.Load() <= maxDiscard) {
 		err = b.discard(maxDiscard)
 	}
 
@@ -185,18 +190,25 @@ func (b *body) Close() error {
 }
 
 // beforeResponse treats the unread rest of a body as an HTTP/1 server does before it sends the response's header, unless the
-// handler has enabled full duplex. It reports whether the connection can serve another request.
-func (b *body) beforeResponse() (reusable bool) {
+// handler has enabled full duplex. The connection may be about to close anyway. It reports whether the server gives up the rest.
+func (b *body) beforeResponse(closes bool) (abandoned bool) {
+	switch {
+	case b.w.q.Body == onDemand:
+		return !b.readToEnd.Load()
+	case closes:
+		return b.remaining.Load() > maxDiscard
+	}
+
 	b.lock.acquire()
 	defer b.lock.release()
 
-	if b.closed.Load() || b.remaining >= maxDiscard {
-		return b.sawEOF.Load()
+	if b.closed.Load() || b.remaining.Load() >= maxDiscard {
+		return !b.sawEOF.Load()
 	}
 
 	b.closed.Store(errors.Is(b.discard(maxDiscard+1), io.EOF))
 
-	return b.closed.Load()
+	return !b.closed.Load()
 }
 
 // discard reads and drops up to limit bytes. It returns nil only if there may be more. The caller holds b.lock.

@@ -38,7 +38,7 @@ const (
 	opWriteDeadline // timeout; also a signal, for a write that is blocked
 	opRead          // the handler has begun to read the body
 	opCloseBody     // the handler has closed the body without reading it
-	opCloseAfter    // the connection must close after the response
+	opCloseAfter    // the rest of the body is given up, so the connection must close after the response
 	opHijack        // the handler has hijacked the connection
 	opCloseWrite    // of the hijacked connection
 	opAbort         // the handler has panicked

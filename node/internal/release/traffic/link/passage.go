@@ -32,6 +32,7 @@ type passage struct {
 	ignoreAbort func() bool   // stops watching the request's context
 	pumped      chan struct{} // closed when the latest pump has ended; nil before the first
 	begun       bool          // the response has a status
+	abandoned   bool          // the rest of the body is not worth reading
 	failed      bool          // a write to the client has failed
 
 	reading     sync.Mutex  // held while the pump uses the request's body
@@ -134,6 +135,7 @@ func (p *passage) repeat(o op, arg []byte) error {
 	case opCloseBody:
 		p.startPump(p.closeBody)
 	case opCloseAfter:
+		p.abandoned = true
 		p.closeAfterResponse()
 	case opHijack:
 		return p.hijack()
@@ -223,7 +225,10 @@ func (p *passage) finish() {
 	} else if p.interruptPump() && !p.http2 {
 		// The failed read has canceled the context of the connection, so no other request may use it.
 		p.closeAfterResponse()
-		_ = p.client.SetReadDeadline(p.readDeadline) // the server drains a short body
+
+		if !p.abandoned {
+			_ = p.client.SetReadDeadline(p.readDeadline) // the server drains a short body
+		}
 	}
 
 	p.mu.Lock()

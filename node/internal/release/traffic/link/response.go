@@ -50,7 +50,8 @@ func newResponse(x *exchange, q *request, r *http.Request) *response {
 		w.header = http.Header{}
 	}
 
-	w.body = &body{input: input{ops: opReader{stream: x.stream}, lock: newLock()}, w: w, request: r, remaining: q.Length}
+	w.body = &body{input: input{ops: opReader{stream: x.stream}, lock: newLock()}, w: w, request: r}
+	w.body.remaining.Store(q.Length)
 
 	if q.Body == noBody {
 		w.body.err = io.EOF
@@ -134,7 +135,7 @@ func (w *response) commit(final bool) {
 	delimited := w.declared >= 0 || (final && !w.trailers) || !w.allowsBody() || w.q.Method == http.MethodHead
 	closes := w.closing || w.q.Close || (w.q.Proto == "HTTP/1.0" && !delimited)
 
-	if (w.q.Body == onDemand && !w.body.sawEOF.Load()) || (w.q.Body == eager && !w.duplex && !closes && !w.body.beforeResponse()) {
+	if (w.q.Body == onDemand || !w.duplex) && w.body.beforeResponse(closes) {
 		w.out.pending = w.out.ops().add(opCloseAfter)
 	}
 }
