@@ -35,3 +35,24 @@ func TestUnreadinessFailsNoGate(t *testing.T) {
 		}
 	})
 }
+
+func TestPathThatEitherReleaseListsStaysLocal(t *testing.T) {
+	t.Parallel()
+
+	lists := func(path string) change {
+		return func(cfg *node.Config, _ *http.Server) { cfg.Rollout.LocalPaths = []string{path} }
+	}
+
+	simulate(t, func(s *site) {
+		next := s.start(newRelease, lists("/new/"))
+		s.rollOut(50, 100)
+
+		for client := range clients {
+			for _, path := range []string{"/old", "/new/ready"} {
+				if old, current := s.get(s.old[0], path, client), s.get(next, path, client); old != oldRelease || current != newRelease {
+					s.t.Fatalf("%s is served by %s on the old node, and by %s on the new one", path, old, current)
+				}
+			}
+		}
+	}, lists("/old"))
+}

@@ -37,6 +37,16 @@ func routes(release string) http.Handler {
 	mux := http.NewServeMux()
 
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, release) })
+	mux.HandleFunc("/node", func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, r.Context().Value(http.ServerContextKey).(*http.Server).Addr)
+	})
+	mux.HandleFunc("GET /assets/{name}", func(w http.ResponseWriter, r *http.Request) {
+		if r.PathValue("name") == release+".js" {
+			io.WriteString(w, release)
+		} else {
+			http.Error(w, release, http.StatusNotFound)
+		}
+	})
 	mux.HandleFunc("/slow", func(w http.ResponseWriter, _ *http.Request) {
 		time.Sleep(time.Second)
 		io.WriteString(w, release)
@@ -81,20 +91,38 @@ type site struct {
 	old []*testcluster.Node
 }
 
-func simulate(t *testing.T, test func(*site)) {
+func simulate(t *testing.T, test func(*site), changes ...change) {
 	t.Helper()
 
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{Cluster: testcluster.New(t, testcluster.Config{Latency: time.Millisecond}), t: t}
+		withoutTraffic := func(cfg *node.Config, _ *http.Server) { cfg.Rollout.Traffic = false }
+
 		for range 3 {
-			s.old = append(s.old, s.start(oldRelease, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.Traffic = false }))
+			s.old = append(s.old, s.start(oldRelease, append(changes, withoutTraffic)...))
 		}
 
 		test(s)
 	})
 }
 
-func (s *site) start(release string, changes ...func(*node.Config, *http.Server)) *testcluster.Node {
+// A change adapts the settings and the server of a node.
+type change = func(*node.Config, *http.Server)
+
+// route adds a route to a node's server.
+func route(pattern string, h http.HandlerFunc) change {
+	return func(_ *node.Config, server *http.Server) { server.Handler.(*http.ServeMux).Handle(pattern, h) }
+}
+
+// start launches a node, and waits until it is ready.
+func (s *site) start(release string, changes ...change) *testcluster.Node {
+	n := s.launch(release, changes...)
+	s.WaitReady(n)
+
+	return n
+}
+
+func (s *site) launch(release string, changes ...change) *testcluster.Node {
 	get := node.Query("get", func(_ *node.Turn, c *counter, _ struct{}) (counter, error) { return *c, nil })
 	cfg := node.Config{
 		Name: fmt.Sprint("n", len(s.Nodes())), Release: release, Rollout: node.RolloutPolicy{Traffic: true},
@@ -106,10 +134,7 @@ func (s *site) start(release string, changes ...func(*node.Config, *http.Server)
 		change(&cfg, server)
 	}
 
-	n := s.LaunchWith(cfg, testcluster.NodeOptions{Server: server})
-	s.WaitReady(n)
-
-	return n
+	return s.LaunchWith(cfg, testcluster.NodeOptions{Server: server})
 }
 
 func target(n *testcluster.Node, path string) string {

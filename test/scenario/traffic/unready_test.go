@@ -1,0 +1,143 @@
+//go:build scenarios
+
+package traffic_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+const thirdRelease = "1.0.2"
+
+// failsBeforeMoving makes an automatic rollout wait for its hook, which then rejects it.
+func failsBeforeMoving(cfg *node.Config, _ *http.Server) {
+	cfg.AutoRollout = true
+	cfg.RolloutHooks.BeforeMove.Func = func(context.Context, admin.HookCall) error {
+		time.Sleep(time.Second)
+
+		return errors.New("no such table")
+	}
+}
+
+func (s *site) isRejected(n *testcluster.Node) bool {
+	err := n.Ready(s.t.Context())
+
+	return err != nil && strings.Contains(err.Error(), "deploy another release")
+}
+
+// expectOnly requires that one release answers all requests to a node, from now until a condition holds.
+func (s *site) expectOnly(release string, n *testcluster.Node, until func() bool) {
+	s.t.Helper()
+
+	for client := 0; client < clients || !until(); client++ {
+		if got := s.get(n, "/", client%clients); got != release || client > 100*clients {
+			s.t.Fatalf("request %d to %s is served by %q, want %s", client, n.Name(), got, release)
+		}
+
+		s.Advance(10 * time.Millisecond)
+	}
+}
+
+func TestReleaseThatNeverGetsAStageAnswersNoClient(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		for range 2 { // the second node joins after the rejection, like one that is restarted
+			n := s.launch(newRelease, failsBeforeMoving)
+			s.Advance(0)
+			s.expectOnly(oldRelease, n, func() bool { return s.isRejected(n) })
+			s.expectOnly(oldRelease, n, func() bool { return true })
+		}
+	})
+}
+
+func TestLeftoverOfARejectedReleaseFollowsLaterRollouts(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		leftover := s.start(newRelease)
+		s.rollOut(50, 100)
+		s.abort()
+
+		s.start(thirdRelease)
+		s.settle(s.old[0].Admin().StartRollout(s.t.Context(), admin.StartRequest{To: thirdRelease, Stages: []int{50, 100}, StageMS: admin.StageHold}))
+
+		seen := map[string]bool{}
+
+		for client := range clients {
+			got, want := s.get(leftover, "/", client), s.get(s.old[0], "/", client)
+			if got != want {
+				s.t.Fatalf("client %d gets release %s from the rejected node, and %s from an old one", client, got, want)
+			}
+
+			seen[got] = true
+		}
+
+		if !seen[oldRelease] || !seen[thirdRelease] {
+			s.t.Errorf("the clients reach %v, want both releases of the rollout", seen)
+		}
+
+		s.settle(s.old[0].Admin().ResumeRollout(s.t.Context(), 2, admin.ResumeRequest{}))
+		s.expectOnly(thirdRelease, leftover, func() bool { return true })
+	})
+}
+
+func TestRejectedNodeDoesNotStandInForAnUnreachableRelease(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		n := s.launch(newRelease, failsBeforeMoving, func(_ *node.Config, server *http.Server) { server.WriteTimeout = 0 })
+		s.Await("the release is rejected", func() bool { return s.isRejected(n) })
+
+		s.Partition(n)
+		s.Advance(11 * time.Second) // the links have timed out
+
+		resp, err := n.Request(s.t.Context(), http.MethodGet, target(n, "/"), "")
+		fleettest.Must(s.t, err)
+
+		if resp.Status != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") == "" {
+			s.t.Errorf("the node answered %+v, want status 503", resp)
+		}
+
+		time.AfterFunc(time.Second, s.Heal)
+		s.expectOnly(oldRelease, n, func() bool { return true }) // the first request waits
+	})
+}
+
+func TestRejectedReleaseServesOnceNoOtherRuns(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		n := s.launch(newRelease, failsBeforeMoving)
+		s.Await("the release is rejected", func() bool { return s.isRejected(n) })
+
+		for _, old := range slices.Backward(s.old) {
+			s.MustStop(old)
+		}
+
+		s.expectOnly(newRelease, n, func() bool { return true })
+	})
+}
+
+// The routes of a node that cannot join may be all that tells an operator why.
+func TestNodeThatFindsNoClusterServesItself(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		n := s.launch(newRelease, func(cfg *node.Config, server *http.Server) {
+			cfg.Join, cfg.Expect, server.WriteTimeout = []string{"10.9.9.9:7946"}, 3, 0
+		})
+		s.Advance(0)
+		s.expectOnly(newRelease, n, func() bool { return true })
+	})
+}
