@@ -38,7 +38,8 @@ func newFleet(b *testing.B, network *latency.Network) *fleettest.Fleet {
 func startProxy(b *testing.B, name string, network *latency.Network, env ...string) hop {
 	b.Helper()
 
-	f, front, back := newFleet(b, network), fleettest.Addr(b), fleettest.Addr(b)
+	f := newFleet(b, network)
+	front, back := fleettest.Addr(b), fleettest.Addr(b)
 	via := back
 
 	if network != nil {

@@ -32,6 +32,8 @@ func onNew(t *testing.T, addr string) (served []int) {
 }
 
 func TestClientsArePassedToAndFromSegue050(t *testing.T) {
+	t.Parallel()
+
 	for name, programs := range map[string][2]string{"upgrade": {released(t), current(t)}, "downgrade": {current(t), released(t)}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -112,7 +112,9 @@ func TestTimeOnTheLinkIsNotTheReleases(t *testing.T) {
 
 	body := strings.Repeat("x", 200_000)
 
-	for work, want := range map[time.Duration]admin.Phase{time.Millisecond: admin.Gating, 30 * time.Millisecond: admin.RolledBack} {
+	for milliseconds, want := range map[int]admin.Phase{1: admin.Gating, 30: admin.RolledBack} {
+		work := time.Duration(milliseconds) * time.Millisecond
+
 		simulate(t, func(s *site) {
 			next := s.start(newRelease, upload(work))
 			s.Network().Delay(func(from, to netip.Addr) time.Duration {

@@ -135,7 +135,8 @@ func TestNodeThatFindsNoClusterServesItself(t *testing.T) {
 
 	simulate(t, func(s *site) {
 		n := s.launch(newRelease, func(cfg *node.Config, server *http.Server) {
-			cfg.Join, cfg.Expect, server.WriteTimeout = []string{"10.9.9.9:7946"}, 3, 0
+			cfg.Join, cfg.Expect = []string{"10.9.9.9:7946"}, 3
+			server.WriteTimeout = 0
 		})
 		s.Advance(0)
 		s.expectOnly(newRelease, n, func() bool { return true })

@@ -16,13 +16,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
-const (
-	// maxHeld is how much of a 404 response waits for the end of its handler. Net/http buffers as much anyway. A longer
-	// response makes the handler wait instead.
-	maxHeld = 2 << 10
-	// secondTryTimeout is how long the other release gets to begin its response.
-	secondTryTimeout = 5 * time.Second
-)
+// maxHeld is how much of a 404 response waits for the end of its handler, which is as much as net/http buffers anyway. A longer
+// response makes the handler wait instead.
+const maxHeld = 2 << 10
+
+// secondTryTimeout is how long the other release gets to begin its response.
+const secondTryTimeout = 5 * time.Second
 
 // tryBoth is [Splitter.try], but tries the other release if the first answers 404. A page from either release then finds its assets.
 func (s *Splitter) tryBoth(w http.ResponseWriter, r *http.Request, client uint64, first way) bool {
@@ -56,10 +55,12 @@ func (s *Splitter) tryOther(w http.ResponseWriter, r *http.Request, client uint6
 		return nil
 	}
 
-	ctx, cancel := context.WithCancel(link.WithSecondTry(r.Context()))
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(link.WithSecondTry(r.Context()))
+	defer cancel(nil)
 
-	t := &secondTry{w: w, header: initial, cancel: cancel, patience: time.AfterFunc(secondTryTimeout, cancel)}
+	abandon := func() { cancel(link.ErrAbandoned) }
+
+	t := &secondTry{w: w, header: initial, abandon: abandon, patience: time.AfterFunc(secondTryTimeout, abandon)}
 	defer t.patience.Stop()
 
 	defer func() {
@@ -209,7 +210,7 @@ func (f *firstTry) settle() {
 type secondTry struct {
 	w        http.ResponseWriter
 	header   http.Header
-	cancel   context.CancelFunc
+	abandon  func()
 	patience *time.Timer
 
 	decided, chosen bool
@@ -237,7 +238,7 @@ func (t *secondTry) decide(useful bool) bool {
 	if t.chosen {
 		replaceHeader(t.w, t.header)
 	} else {
-		t.cancel()
+		t.abandon()
 	}
 
 	return t.chosen

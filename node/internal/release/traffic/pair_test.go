@@ -46,11 +46,13 @@ const (
 )
 
 // onBothLinks runs a test with the link between current nodes, and with that to a node of Segue 0.5.0.
-func onBothLinks(t *testing.T, test func(*testing.T, version)) {
+func onBothLinks(t *testing.T, test func(version)) {
 	t.Helper()
-	t.Parallel()
-	t.Run("current", func(t *testing.T) { test(t, current) })
-	t.Run("0.5.0", func(t *testing.T) { test(t, released) })
+
+	for _, v := range []version{current, released} {
+		t.Log("protocol version", v)
+		test(v)
+	}
 }
 
 type versionedConn struct {

@@ -29,7 +29,9 @@ func describe(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestHandlerSeesTheSameRequestOnBothNodes(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		header := http.Header{
 			"X-Forwarded-For": {"192.0.2.1", "\xff"}, "X-Forwarded-Proto": {"https"}, "Cookie": {"a=b; c=d"}, "Segue-Envelope": {"from the client"},
 			"Proxy-Authorization": {"Basic x"}, "User-Agent": {""},
@@ -60,7 +62,9 @@ func TestHandlerSeesTheSameRequestOnBothNodes(t *testing.T) {
 }
 
 func TestOfferOfH2CIsIgnored(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }, nil).passAll()
 		want := answer{status: http.StatusOK, release: "new", body: "text"}
 
@@ -71,7 +75,9 @@ func TestOfferOfH2CIsIgnored(t *testing.T) {
 }
 
 func TestRequestThatMayHaveRunIsNotRepeated(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		for name, fail := range map[string]func(*pair){"broken link": func(p *pair) { p.cutLinks() }, "panic": func(*pair) { panic("bug") }} {
 			var (
 				runs atomic.Int64
@@ -107,7 +113,9 @@ func TestRequestThatMayHaveRunIsNotRepeated(t *testing.T) {
 
 // The handler writes its own response and returns at once, as with gorilla/websocket.
 func TestHijackedConnectionOutlivesHandlerAndDeadlines(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 			conn, _, _ := w.(http.Hijacker).Hijack()
 
@@ -140,7 +148,9 @@ func TestHijackedConnectionOutlivesHandlerAndDeadlines(t *testing.T) {
 }
 
 func TestUpgradeSucceedsWhileTheServerShedsConnections(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 			conn, _, _ := w.(http.Hijacker).Hijack()
 			defer conn.Close()
@@ -158,7 +168,9 @@ func TestUpgradeSucceedsWhileTheServerShedsConnections(t *testing.T) {
 }
 
 func TestOneClientDoesNotDisturbTheLink(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		left := make(chan struct{})
 		p := v.newPair(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/flood" {
@@ -194,7 +206,9 @@ func TestOneClientDoesNotDisturbTheLink(t *testing.T) {
 }
 
 func TestFilesOfFormsAreRemoved(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, r *http.Request) {
 			r.ParseMultipartForm(1)
 
@@ -227,7 +241,9 @@ func TestFilesOfFormsAreRemoved(t *testing.T) {
 }
 
 func TestUploadInFullDuplexIsComplete(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, r *http.Request) {
 			control := http.NewResponseController(w)
 			control.EnableFullDuplex()
@@ -254,7 +270,9 @@ func TestUploadInFullDuplexIsComplete(t *testing.T) {
 }
 
 func TestSuppressedContentTypeIsNotGuessed(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header()["Content-Type"] = nil
 			io.WriteString(w, "<html>a user's text")
@@ -271,7 +289,9 @@ func TestSuppressedContentTypeIsNotGuessed(t *testing.T) {
 
 // Middleware asserts the optional interfaces without a check, or offers hijacking only if it finds them all.
 func TestWriterHasTheInterfacesOfHTTP1(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.(io.StringWriter).WriteString("one ")
 			w.(io.ReaderFrom).ReadFrom(strings.NewReader("two"))
@@ -285,7 +305,9 @@ func TestWriterHasTheInterfacesOfHTTP1(t *testing.T) {
 
 // A broken release must not get the old nodes restarted, whichever path their probes use.
 func TestProbesAreNotPassed(t *testing.T) {
-	onBothLinks(t, func(t *testing.T, v version) {
+	t.Parallel()
+
+	onBothLinks(t, func(v version) {
 		p := v.newPair(t, func(http.ResponseWriter, *http.Request) {}, nil).passAll()
 
 		for agent, want := range map[string]string{"kube-probe/1.33": "old", "ELB-HealthChecker/2.0": "old", "curl/8.5.0": "new"} {

@@ -80,17 +80,24 @@ func SplitOf(t *ownership.Table, self Standing) Split {
 		}
 	}
 
+	s.Rank, s.Nodes = rankOf(t, &me)
+
+	return s
+}
+
+// rankOf counts the members that are like me, and those of them that joined earlier. It includes draining ones, which still get clients.
+func rankOf(t *ownership.Table, me *ownership.Member) (earlier, all int) {
 	for _, m := range t.Members {
 		if m.Release == me.Release && m.Hosting == me.Hosting && !m.Fenced {
-			s.Nodes++
+			all++
 
 			if m.Inc < me.Inc {
-				s.Rank++
+				earlier++
 			}
 		}
 	}
 
-	return s
+	return earlier, all
 }
 
 // sharesOf returns the releases that serve a member's clients, and the rollout that decides their shares, if any.

@@ -79,7 +79,7 @@ func (c *client) receive(resp *http.Response, body io.Reader) bool {
 		if err != nil {
 			c.note(topicEnd, fmt.Sprint(summary(all), " ", err, " ", resp.Trailer))
 
-			return err == io.EOF //nolint:errorlint // a wrapped EOF is a failure
+			return err == io.EOF
 		}
 	}
 }

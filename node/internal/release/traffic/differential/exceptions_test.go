@@ -21,7 +21,7 @@ var exceptions = []exception{
 		example: scenario{Protocol: http11, Method: "GET", Script: []step{{Do: writeStatus, N: 404}}},
 		hide: func(c *comparison) {
 			notFound := slices.ContainsFunc(c.Script, func(st step) bool { return st.Do == writeStatus && st.N == 404 })
-			if notFound && c.got.Runs == 2 && c.Parts == nil && (c.Method == "GET" || c.Method == "HEAD") {
+			if notFound && c.got.Runs == 2 && c.Parts == nil && c.onlyReads() {
 				c.got.Runs = 1
 			}
 		},

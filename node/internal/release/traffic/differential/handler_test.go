@@ -165,7 +165,7 @@ func (a *actor) do(st step) {
 	case write:
 		a.wrote(a.w.Write(content[:st.N]))
 	case writeString:
-		a.wrote(io.WriteString(a.w, string(content[:st.N])))
+		a.wrote(a.w.(io.StringWriter).WriteString(string(content[:st.N])))
 	case copyFrom:
 		middle := &pausingReader{actor: a}
 		n, err := io.Copy(a.w, struct{ io.Reader }{io.MultiReader(bytes.NewReader(content[:st.N/2]), middle, bytes.NewReader(content[st.N/2:st.N]))})

@@ -70,6 +70,8 @@ func (s *scenario) length() (n int) {
 	return n
 }
 
+func (s *scenario) onlyReads() bool { return s.Method == http.MethodGet || s.Method == http.MethodHead }
+
 func (s *scenario) has(actions ...action) bool {
 	return slices.ContainsFunc(s.Script, func(st step) bool { return slices.Contains(actions, st.Do) })
 }
@@ -105,7 +107,7 @@ func generate(seed uint64) *scenario {
 		g.addHTTP1(s)
 	}
 
-	if s.Method != http.MethodConnect && g.chance(map[bool]int{true: 10, false: 85}[s.Method == "GET" || s.Method == "HEAD"]) {
+	if s.Method != http.MethodConnect && g.chance(map[bool]int{true: 10, false: 85}[s.onlyReads()]) {
 		g.addBody(s)
 	}
 

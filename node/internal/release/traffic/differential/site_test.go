@@ -37,7 +37,15 @@ const (
 	direct way = "direct" // on a server that only counts its routes, as Node.Serve does without a rollout
 	stays  way = "stays"  // during a rollout, on the client's node
 	passed way = "passed"
+
+	// The client's release answers 404, and the handler of the other runs.
+	secondHere  way = "second try on the client's node"
+	secondThere way = "passed second try"
 )
+
+func (w way) runsHere() bool { return w != passed && w != secondThere }
+
+const otherText = "the other release's 404"
 
 const (
 	clientIP = "10.0.0.1"
@@ -103,7 +111,7 @@ func (s *site) serve(recorded bool) http.Handler {
 		if recorded {
 			(&actor{journal: s.handler, w: w, r: r, length: s.length(), patient: s.Protocol.isHTTP2()}).run(s.Script)
 		} else {
-			http.Error(w, "the other release's 404", http.StatusNotFound)
+			http.Error(w, otherText, http.StatusNotFound)
 		}
 	}))
 }
@@ -136,11 +144,12 @@ func (s *site) start(ctx context.Context, w way) net.Conn {
 	})
 
 	server := s.newServer()
-	server.Handler = s.serve(w != passed)
+	server.Handler = s.serve(w.runsHere())
 
 	if s.Protocol == h2cHandler {
+		//nolint:staticcheck // see the import
 		inner := &http2.Server{}
-		fleettest.Must(s.t, http2.ConfigureServer(s.newServer(), inner)) // otherwise all servers share a pool of channels
+		fleettest.Must(s.t, http2.ConfigureServer(s.newServer(), inner)) //nolint:staticcheck // otherwise all servers share a pool of channels
 
 		server.Handler = h2c.NewHandler(server.Handler, inner) //nolint:staticcheck // see the import
 	}
@@ -175,7 +184,7 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 
 	receiver := &traffic.Receiver{Enabled: true, Fit: healthy, Accepted: healthy}
 	receiver.Budget.Bytes = budget
-	receiver.Open(ctx, ctx, s.newServer(), s.serve(w == passed))
+	receiver.Open(ctx, ctx, s.newServer(), s.serve(!w.runsHere()))
 
 	if w == passed { // the timeouts are those of the handler's release
 		server.ReadTimeout, server.WriteTimeout = 20*tick, 0
@@ -193,7 +202,7 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 	}()
 
 	split := traffic.Split{Own: "old", From: "old", To: "new", Retries: true, Peers: []traffic.Peer{{Release: "new"}}}
-	if w == passed {
+	if w == passed || w == secondHere {
 		split.Percent = 100
 	}
 

@@ -6,15 +6,15 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
+// An opWrite has up to maxWrite bytes. A longer write is split into parts of at least minPart bytes, which exceed the buffers of
+// net/http. The client then gets as much as it would from one call.
 const (
-	// maxWrite is the most bytes in one opWrite. A longer write is split into parts of at least minPart bytes, which exceed the
-	// buffers of net/http. The client then gets as much as it would from one call.
 	maxWrite = mux.FullFrame - mux.HeaderSize - opHeaderSize
 	minPart  = 16 << 10
-
-	// maxDelay is how long ops that may be visible to the client wait for more, which saves a system call for each.
-	maxDelay = time.Millisecond
 )
+
+// maxDelay is how long ops that may be visible to the client wait for more, which saves a system call for each.
+const maxDelay = time.Millisecond
 
 // An output collects the ops for the client's node. Its users hold its lock.
 type output struct {

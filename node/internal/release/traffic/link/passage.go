@@ -28,12 +28,12 @@ type passage struct {
 	http2  bool
 	mode   bodyMode
 
-	stream      *mux.Stream
-	ignoreAbort func() bool   // stops watching the request's context
-	pumped      chan struct{} // closed when the latest pump has ended; nil before the first
-	begun       bool          // the response has a status
-	abandoned   bool          // the rest of the body is not worth reading
-	failed      bool          // a write to the client has failed
+	stream       *mux.Stream
+	ignoreCancel func() bool   // stops watching the request's context
+	pumped       chan struct{} // closed when the latest pump has ended; nil before the first
+	begun        bool          // the response has a status
+	abandoned    bool          // the rest of the body is not worth reading
+	failed       bool          // a write to the client has failed
 
 	reading     sync.Mutex  // held while the pump uses the request's body
 	interrupted atomic.Bool // the pump must leave the body alone
@@ -73,12 +73,13 @@ func (p *passage) run(stream *mux.Stream, c Cohort) error {
 	defer ignoreCohort()
 
 	// A canceled handler may still respond, for example to a client that has only shut down its sending side.
-	abort := func() { stream.Signal(newBatch().add(opCancel)) }
-	if c.SecondTry {
-		abort = stream.Close
-	}
-
-	p.ignoreAbort = context.AfterFunc(p.r.Context(), abort)
+	p.ignoreCancel = context.AfterFunc(p.r.Context(), func() {
+		if errors.Is(context.Cause(p.r.Context()), ErrAbandoned) {
+			stream.Close()
+		} else {
+			stream.Signal(newBatch().add(opCancel))
+		}
+	})
 
 	if p.mode != noBody {
 		_ = p.client.EnableFullDuplex() // otherwise the server would discard the body under the pump; see body.beforeResponse
@@ -194,7 +195,7 @@ func (p *passage) closeAfterResponse() {
 }
 
 func (p *passage) hijack() error {
-	p.ignoreAbort()
+	p.ignoreCancel()
 	p.begun = true
 
 	p.interruptPump()
@@ -217,7 +218,7 @@ func (p *passage) hijack() error {
 
 // finish ends the pump, so that nothing uses the request after the server's handler has returned.
 func (p *passage) finish() {
-	p.ignoreAbort()
+	p.ignoreCancel()
 	p.stream.Close()
 
 	if p.conn != nil {

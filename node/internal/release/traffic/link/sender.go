@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,6 +14,9 @@ import (
 
 // Version is the first protocol version in which nodes use these links.
 const Version = 10
+
+// ErrAbandoned is the cause with which to cancel a request whose response is no longer awaited.
+var ErrAbandoned = errors.New("the response is no longer needed")
 
 // An offer asks a node to take requests for as long as its stream stays open.
 type offer struct {
@@ -38,7 +42,7 @@ type Cohort struct {
 	ID string
 	// Asked is done when they should.
 	Asked context.Context //nolint:containedctx // a signal that many requests share
-	// SecondTry is set if another release has answered them with 404. Such a request is abandoned when its context is done.
+	// SecondTry is set if another release has answered them with 404.
 	SecondTry bool
 }
 

@@ -2,7 +2,6 @@ package link
 
 import (
 	"bufio"
-	"cmp"
 	"io"
 	"net"
 	"net/http"
@@ -68,11 +67,11 @@ func (s sendfileWriter) Write(p []byte) (int, error) {
 	s.w.written += int64(len(p))
 	out.pending = append(out.ops().begin(opSendfile, len(p)), p...)
 
-	if err := cmp.Or(out.send(true, nil), s.w.x.writeError()); err != nil {
+	if err := out.send(true, nil); err != nil {
 		return 0, err
 	}
 
-	return len(p), nil
+	return len(p), s.w.x.writeError()
 }
 
 // Hijack implements [http.Hijacker].

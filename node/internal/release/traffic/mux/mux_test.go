@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
@@ -259,3 +260,59 @@ type ignored struct{}
 func (ignored) Signal([]byte) {}
 
 func (ignored) Broken() {}
+
+// A recorder keeps what is written to a connection.
+type recorder struct {
+	net.Conn
+
+	written *bytes.Buffer
+}
+
+func (r recorder) Write(p []byte) (int, error) {
+	r.written.Write(p)
+
+	return r.Conn.Write(p)
+}
+
+func TestGolden(t *testing.T) {
+	var dialed, accepted bytes.Buffer
+
+	synctest.Test(t, func(*testing.T) {
+		near, far := net.Pipe()
+		dialer := mux.New(recorder{near, &dialed}, newBudget())
+
+		defer dialer.Close()
+
+		go dialer.Run(nil)
+		go mux.New(recorder{far, &accepted}, newBudget()).Run(func(s *mux.Stream, _ []byte) mux.Handler {
+			go func() {
+				time.Sleep(time.Millisecond) // the window fills meanwhile
+
+				for range 3 {
+					s.Receive(nil)
+				}
+
+				s.Finish(frame("last"))
+			}()
+
+			return ignored{}
+		})
+
+		synctest.Wait()
+
+		first, _ := dialer.Open(frame("open"), ignored{})
+		first.Signal(frame("signal"))
+		first.Send(make([]byte, mux.HeaderSize+window), false, nil)
+		first.Send(frame("borrowed"), true, nil)
+		time.Sleep(time.Second)
+		first.Send(frame("own"), false, nil)
+		first.Receive(nil)
+
+		second, _ := dialer.Open(frame(""), ignored{})
+		second.Close()
+		time.Sleep(time.Second / 2)
+	})
+
+	wiretest.Golden(t, "dialer", bytes.Replace(dialed.Bytes(), make([]byte, window), nil, 1))
+	wiretest.Golden(t, "acceptor", accepted.Bytes())
+}
