@@ -49,10 +49,11 @@ type RolloutPolicy struct {
 	Resources bool
 
 	// Traffic makes the clients of [Node.Serve] follow the stages of any rollout to this release, also a manual one:
-	// nodes pass requests to each other so that the release serves each stage's share, ready or not. Default: off.
+	// nodes pass requests to each other so that the release serves each stage's share, ready or not. A node that is not
+	// ready, or was rejected, passes all other clients to the release that serves. Default: off.
 	Traffic bool
-	// LocalPaths are the URL paths that this node never passes to another. One that ends with a slash includes the
-	// paths below it. Default, if nil: /health, /healthz, /livez, /readyz, /metrics and /debug/.
+	// LocalPaths are the URL paths that neither this node nor those of another release pass on. One that ends with a slash
+	// includes the paths below it. Default, if nil: /health, /healthz, /livez, /readyz, /metrics and /debug/.
 	LocalPaths []string
 }
 
