@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -195,6 +196,8 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	passing, endPassing := context.WithCancel(context.WithoutCancel(ctx))
 	defer endPassing()
 
+	refuse, served := n.accept(server, ln, stop)
+
 	var stopping sync.WaitGroup
 
 	stopping.Go(func() { splitter.Run(passing) })
@@ -202,6 +205,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		<-serving.Done()
 		time.AfterFunc(requestGrace, leave)
 		hijacked.Notify()
+		refuse()
 
 		_ = shutdown(hosting) // the server is closed below in any case
 
@@ -213,18 +217,6 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		leave()
 	})
 
-	served := make(chan error, 1)
-
-	go func() {
-		if server.TLSConfig == nil {
-			served <- server.Serve(ln)
-		} else {
-			served <- server.ServeTLS(ln, "", "")
-		}
-
-		stop()
-	}()
-
 	err = n.Run(hosting)
 
 	closed()
@@ -235,9 +227,58 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	leave()
 	stopping.Wait()
 
-	if e := <-served; !errors.Is(e, http.ErrServerClosed) {
+	if e := served(); e != nil {
 		err = errors.Join(fmt.Errorf("server at %s: %w", server.Addr, e), err)
 	}
 
 	return err
+}
+
+// accept runs a server, and calls ended when it accepts no more connections. The function served waits for that, and returns
+// the reason unless it was a stop.
+//
+// The function refuse closes the listener, and returns when the server has every connection that was queued. A load balancer
+// then turns to other nodes at once, whereas a request that arrived at the end of the stop would be dropped.
+func (n *Node) accept(server *http.Server, ln net.Listener, ended func()) (refuse func(), served func() error) {
+	shared := n.sockets != nil // with a successor, which takes the queued connections
+	if !shared {
+		ln = httpapi.Draining(ln)
+	}
+
+	var (
+		err     error
+		refused atomic.Bool
+		done    = make(chan struct{})
+	)
+
+	go func() {
+		defer ended()
+		defer close(done)
+
+		if server.TLSConfig == nil {
+			err = server.Serve(ln)
+		} else {
+			err = server.ServeTLS(ln, "", "")
+		}
+
+		if errors.Is(err, http.ErrServerClosed) || refused.Load() {
+			err = nil
+		}
+	}()
+
+	refuse = func() {
+		if !shared {
+			refused.Store(true)
+
+			_ = ln.Close() // the server may have closed it
+
+			<-done
+		}
+	}
+
+	return refuse, func() error {
+		<-done
+
+		return err
+	}
 }

@@ -34,7 +34,9 @@ type openConn struct {
 	quiet time.Duration
 }
 
-// A drainingListener is a listener that still accepts the connections that were queued when it was closed.
+// Draining returns a listener that still accepts the connections that were queued when it was closed.
+func Draining(ln net.Listener) net.Listener { return &drainingListener{Listener: ln} }
+
 type drainingListener struct {
 	net.Listener
 

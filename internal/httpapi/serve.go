@@ -90,8 +90,8 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	c.Lobby.Guard(ctx, srv)
 
 	served := make(chan error, 1)
-	in := &drainingListener{Listener: ln}
-	enter := net.Listener(in)
+	in := Draining(ln)
+	enter := in
 
 	if c.TLS != nil {
 		enter = tls.NewListener(in, c.tlsConfig(f.leaving))
