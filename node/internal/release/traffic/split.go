@@ -110,7 +110,7 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 	if len(t.Rollouts) > 0 {
 		ro = &t.Rollouts[len(t.Rollouts)-1]
 		s = Split{Revision: ro.Revision, From: ro.From, To: ro.To, Percent: rollout.ClientShare(t, ro)}
-		s.Retries = s.Percent > 0 && ro.Undoes == 0
+		s.Retries = (s.Percent > 0 || aboutToShare(t, ro)) && ro.Undoes == 0
 	}
 
 	directed := ro != nil && applies(t, ro, me)
@@ -135,6 +135,15 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 	}
 
 	return Split{From: largestOther(t, me.Release), Barred: true}, nil
+}
+
+// aboutToShare reports whether the move that is under way gives clients to a rollout's target. The nodes learn of its end at
+// different times, and must have their links by then: the first page of the target may ask any of them for its assets.
+func aboutToShare(t *ownership.Table, ro *ownership.Rollout) bool {
+	moved := *ro
+	moved.Ledger.Shards++
+
+	return ro.Phase == ownership.Progressing && rollout.ClientShare(t, &moved) > 0
 }
 
 // applies reports whether a rollout directs the traffic of a member. A rollout that has completed or rolled back still
