@@ -6,9 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,34 +17,25 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/test/external/traffic/nginx"
 )
 
 // startNginx runs the configuration of the guide, and returns its address once a backend answers.
 func startNginx(t *testing.T, f *fleettest.Fleet, backends ...string) string {
 	t.Helper()
 
-	guide, err := os.ReadFile("../../../docs/guides/live.md")
+	front, err := nginx.Start(t.Context(), f.Fleet, backends...)
 	must(t, err)
 
-	addr, file := fleettest.Addr(t), filepath.Join(f.Dir, "nginx.conf")
-	site := regexp.MustCompile("(?s)```nginx\n(.*?)```").FindStringSubmatch(string(guide))[1]
-	site = strings.Replace(site, "listen 80", "listen "+addr, 1)
-	site = regexp.MustCompile(`(?: *server [\d.:]+(.*\n))+`).ReplaceAllString(site, "server "+strings.Join(backends, "${1}server ")+"${1}")
-
-	config := []string{"daemon off; master_process off; pid nginx.pid; events {} http { access_log off;", site}
-	for _, module := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		config = append(config, module+"_temp_path temp;")
-	}
-
-	must(t, os.WriteFile(file, []byte(strings.Join(config, "\n")+"}"), 0o600))
-	f.Start("nginx", fleet.Command{Args: []string{"/usr/sbin/nginx", "-e", "stderr", "-p", f.Dir, "-c", file}})
 	fleettest.Eventually(t, "nginx serves the page", func() error {
-		_, err := fleet.Get(t.Context(), http.DefaultClient, "http://"+addr)
+		_, err := fleet.Get(t.Context(), http.DefaultClient, "http://"+front.HTTP)
 
 		return err
 	})
 
-	return addr
+	return front.HTTP
 }
 
 // openRooms opens a tab, and reloads its page until it comes from the release whose events have the given field.
@@ -181,6 +170,67 @@ func TestPagesSurviveDeploys(t *testing.T) {
 	advance(t, 2, old)
 	advance(t, int(3*roomGrace/time.Second), old) // as long as a member takes to expire
 	finish(old, t)
+}
+
+// hashedSite serves a page whose modules have other names in each release. The page imports one of them only on demand.
+func hashedSite(release string) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `<!doctype html><script>var loaded = [], later = () => import("/later-%[1]s.js").catch(e => loaded.push(String(e)))</script>
+			<script type="module" src="/first-%[1]s.js"></script><script type="module" src="/second-%[1]s.js"></script>`, release)
+	})
+
+	for _, name := range []string{"first", "second", "later"} {
+		mux.HandleFunc("GET /"+name+"-"+release+".js", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/javascript")
+			fmt.Fprintf(w, "loaded.push(%q)", name+" "+release)
+		})
+	}
+
+	return mux
+}
+
+// During a stage, a page of either release gets its own assets, whichever node nginx chooses.
+func TestPagesLoadTheirAssetsDuringAStage(t *testing.T) {
+	t.Parallel()
+
+	cluster, web := testcluster.NewLoopback(t), []string{fleettest.Addr(t), fleettest.Addr(t)}
+	start := func(release, addr string) {
+		cluster.WaitReady(cluster.LaunchWith(
+			node.Config{Release: release, Shards: 4, Kinds: []node.Kind{noteKind()}, Rollout: node.RolloutPolicy{Traffic: true}},
+			testcluster.NodeOptions{Server: &http.Server{Addr: addr, Handler: hashedSite(release)}}))
+	}
+
+	start("1.0.0", web[0])
+
+	browser, front := startBrowser(t), "http://"+startNginx(t, fleettest.New(t), web...)
+	old, fresh := newTab(browser, t), newTab(browser, t)
+	must(t, chromedp.Do(old, chromedp.Navigate(front)))
+	expect(old, t, "loaded", []string{"first 1.0.0", "second 1.0.0"})
+
+	// The stage includes the browser's address.
+	start("1.0.1", web[1])
+	fleettest.Eventually(t, "the rollout starts", func() error {
+		_, err := cluster.Node(0).Admin().StartRollout(t.Context(),
+			admin.StartRequest{To: "1.0.1", Stages: []int{99, 100}, StageMS: admin.StageHold, RequestID: "stage"})
+
+		return err
+	})
+
+	for _, addr := range web {
+		cluster.Await("the node gives the browser to the new release", func() bool {
+			page, _ := fleet.Get(t.Context(), http.DefaultClient, "http://"+addr, "X-Forwarded-For", "127.0.0.1")
+
+			return strings.Contains(string(page.Body), "1.0.1")
+		})
+	}
+
+	must(t, chromedp.Do(fresh, chromedp.Navigate(front)))
+
+	for release, page := range map[string]tab{"1.0.0": old, "1.0.1": fresh} {
+		must(t, chromedp.Do(page, script("void later()")))
+		expect(page, t, "loaded", []string{"first " + release, "second " + release, "later " + release})
+	}
 }
 
 // The program of the guide keeps a line private, and its module reports the outcomes of calls.
