@@ -141,6 +141,10 @@ platform-trials: image dist/systemd.tar ## deploy releases with faulty routes un
 	$(GO) test -count=1 -tags container,engine -timeout 35m -v -run 'FaultyRoutes/$(TRIALS)' \
 	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/platform/containers
 
+.PHONY: deploys
+deploys: ## deploy DEPLOYS identical releases behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
+	$(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run TestGoodDeploys ./traffic -args -deploys $(or $(DEPLOYS),20) $(if $(filter on,$(BUSY)),-busy)
+
 api: ## check that the exported API is compatible with each commit in RELEASED
 	$(GO) -C .ci/apicheck test
 	released=$$(mktemp -d); trap 'rm -rf "$$released"' EXIT; \
