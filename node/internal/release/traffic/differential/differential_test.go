@@ -105,6 +105,10 @@ func (c *comparison) hideRaces() {
 
 	c.hideHandler(func(e event) bool { return e.Topic != topicContext && e.At >= reset })
 
+	if c.Protocol.isHTTP2() && c.Trailer { // the server ends the connection if they arrive just as it has closed the stream
+		c.hideClient(about(topicReuse))
+	}
+
 	// An HTTP/1 server may discard a part of a long body, and let the handler read on.
 	if slices.ContainsFunc(c.direct.Handler, about(topicCorrupt)) {
 		c.hideHandler(about(topicCorrupt))

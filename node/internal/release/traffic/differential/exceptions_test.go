@@ -167,13 +167,13 @@ func hideReadAhead(c *comparison) {
 
 	c.hideClient(event.breaks) // the server may close the connection without awaiting the rest of the body
 
-	if c.Chunked && c.has(abort, crash) { // what the server has buffered is sent at that close
+	if c.has(abort, crash) { // what the server has buffered is sent at that close
 		last := c.direct.Handler[len(c.direct.Handler)-1].At
 		c.hideClient(func(e event) bool { return e.At >= last })
 	}
 
 	timed := c.Timeouts.Read != 0 || c.has(readDeadline)
-	if c.has(enableDuplex) || c.Protocol == http10 || timed {
+	if c.has(enableDuplex) || c.Protocol == http10 || timed || (c.Chunked && c.has(closeBody)) {
 		c.hideReuse()
 	}
 

@@ -38,8 +38,8 @@ func (o *output) ops() batch {
 }
 
 // write adds the ops for one write in parts of up to limit bytes, and sends those that fill a message.
-func write[T string | []byte](o *output, p T, limit int) (n int, err error) {
-	for n < len(p) {
+func write[T string | []byte](o *output, p T, limit int) error {
+	for n := 0; n < len(p); {
 		size := len(p) - n
 		if size > limit {
 			size = min(limit, size-minPart)
@@ -47,7 +47,7 @@ func write[T string | []byte](o *output, p T, limit int) (n int, err error) {
 
 		if len(o.pending)+opHeaderSize+size > mux.FullFrame {
 			if err := o.send(true, nil); err != nil {
-				return n, err
+				return err
 			}
 		}
 
@@ -55,14 +55,14 @@ func write[T string | []byte](o *output, p T, limit int) (n int, err error) {
 
 		if len(o.pending) >= mux.FullFrame/2 {
 			if err := o.send(true, nil); err != nil {
-				return n, err
+				return err
 			}
 		}
 
 		n += size
 	}
 
-	return n, nil
+	return nil
 }
 
 // send sends the pending ops, or drops them after an error. Only a large message borrows.

@@ -164,37 +164,38 @@ func writeBody[T string | []byte](w *response, p T) (int, error) {
 		return 0, http.ErrBodyNotAllowed
 	}
 
-	complete := w.written == w.declared
 	w.written += int64(len(p))
-	limit := maxWrite
+	excess := w.declared >= 0 && w.written > w.declared
 
-	switch excess := w.declared >= 0 && w.written > w.declared; {
+	var refusal error
+
+	switch {
 	case excess && !w.q.HTTP2:
-		if complete {
-			_, _ = write(&w.out, "x", limit) // net/http refuses that too, and then closes the connection
-		}
-
-		return 0, http.ErrContentLength
+		refusal = http.ErrContentLength
 	case excess && w.committed && w.declared > 0:
-		return 0, errHTTP2Length
-	case excess:
-		limit = mux.MaxMessage / 2 // net/http accepts the write, but would refuse its later parts
-	}
-
-	if w.written > http2Buffer || (w.written > http1Buffer && !w.q.HTTP2) {
+		refusal = errHTTP2Length
+	case w.written > http2Buffer, w.written > http1Buffer && !w.q.HTTP2:
 		w.commit(false)
 	}
 
-	if err := w.x.writeError(); err != nil {
-		return 0, err
+	// A write that will fail is sent too, for its effects on the connection. Net/http must judge an excess as a whole.
+	limit := maxWrite
+	if excess {
+		limit = mux.MaxMessage / 2
 	}
 
-	n, err := write(&w.out, p, limit)
+	err := write(&w.out, p, limit)
 	if w.committed {
 		w.out.sendSoon()
 	}
 
-	return n, err
+	for _, err := range [...]error{refusal, w.x.writeError(), err} {
+		if err != nil {
+			return 0, err
+		}
+	}
+
+	return len(p), nil
 }
 
 func (w *response) allowsBody() bool {
