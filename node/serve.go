@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -196,7 +195,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	passing, endPassing := context.WithCancel(context.WithoutCancel(ctx))
 	defer endPassing()
 
-	refuse, served := n.accept(server, ln, stop)
+	served := n.accept(server, ln, stop)
 
 	var stopping sync.WaitGroup
 
@@ -205,7 +204,6 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		<-serving.Done()
 		time.AfterFunc(requestGrace, leave)
 		hijacked.Notify()
-		refuse()
 
 		_ = shutdown(hosting) // the server is closed below in any case
 
@@ -232,53 +230,4 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	}
 
 	return err
-}
-
-// accept runs a server, and calls ended when it accepts no more connections. The function served waits for that, and returns
-// the reason unless it was a stop.
-//
-// The function refuse closes the listener, and returns when the server has every connection that was queued. A load balancer
-// then turns to other nodes at once, whereas a request that arrived at the end of the stop would be dropped.
-func (n *Node) accept(server *http.Server, ln net.Listener, ended func()) (refuse func(), served func() error) {
-	shared := n.sockets != nil // with a successor, which takes the queued connections
-	if !shared {
-		ln = httpapi.Draining(ln)
-	}
-
-	var (
-		err     error
-		refused atomic.Bool
-		done    = make(chan struct{})
-	)
-
-	go func() {
-		defer ended()
-		defer close(done)
-
-		if server.TLSConfig == nil {
-			err = server.Serve(ln)
-		} else {
-			err = server.ServeTLS(ln, "", "")
-		}
-
-		if errors.Is(err, http.ErrServerClosed) || refused.Load() {
-			err = nil
-		}
-	}()
-
-	refuse = func() {
-		if !shared {
-			refused.Store(true)
-
-			_ = ln.Close() // the server may have closed it
-
-			<-done
-		}
-	}
-
-	return refuse, func() error {
-		<-done
-
-		return err
-	}
 }

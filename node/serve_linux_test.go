@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
@@ -67,4 +69,28 @@ func TestServeAnswersEveryConnectionAtAStop(t *testing.T) {
 	c.Await("the clients are busy", func() bool { return waiting.Load() && answered.Load() > clients })
 	c.MustStop(n)
 	requests.Wait()
+}
+
+// An orchestrator may send SIGTERM just before its balancer stops connecting, and not every balancer retries.
+func TestBusyServerAcceptsForAMomentAfterAStop(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.New(t, testcluster.Config{})
+		server := &http.Server{Addr: c.Host("n").IP() + ":80", Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			time.Sleep(time.Second)
+		})}
+
+		n := c.LaunchWith(node.Config{Name: "n", Shards: 1, Kinds: []node.Kind{counterKind()}}, testcluster.NodeOptions{Server: server})
+		c.WaitReady(n)
+
+		go n.Request(t.Context(), http.MethodGet, server.Addr, "")
+
+		c.Advance(time.Second / 4)
+		n.Terminate()
+		c.Advance(time.Second / 4)
+
+		_, err := n.Request(t.Context(), http.MethodGet, server.Addr, "")
+		fleettest.Must(t, errors.Join(err, c.WaitExit(n)))
+	})
 }

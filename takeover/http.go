@@ -15,9 +15,10 @@ import (
 
 // Grace periods for clients after a server was replaced.
 const (
-	lastRequest  = 2 * time.Second       // time to send one more request on an idle connection
-	firstRequest = 5 * time.Second       // time for the first request on a new connection, as in net/http
-	drainEvery   = 10 * time.Millisecond // the interval at which connections are polled
+	lastRequest    = 2 * time.Second       // time to send one more request on an idle connection
+	firstRequest   = 5 * time.Second       // time for the first request on a new connection, as in net/http
+	lastConnection = 3 * time.Second       // time for which a busy server without a successor goes on accepting
+	drainEvery     = 10 * time.Millisecond // the interval at which connections are polled
 )
 
 // Graceful returns a function to call instead of [http.Server.Shutdown] after [Sockets.Run]
@@ -42,8 +43,16 @@ func Graceful(server *http.Server) (shutdown func(ctx context.Context) error) {
 		d.begun.Store(true)
 		d.pause(ctx)
 
-		for begun := time.Now(); d.busy(begun) && clock.Pause(ctx, drainEvery); {
+		begun := time.Now()
+
+		if r := d.refuser.Load(); r != nil {
+			accepting, cancel := context.WithTimeout(ctx, lastConnection)
+			d.awaitQuiet(accepting, begun)
+			cancel()
+			(*r).Refuse()
 		}
+
+		d.awaitQuiet(ctx, begun)
 
 		if err := server.Shutdown(ctx); err != nil {
 			return fmt.Errorf("takeover: %w", err)
@@ -53,12 +62,19 @@ func Graceful(server *http.Server) (shutdown func(ctx context.Context) error) {
 	}
 }
 
+// A refuser is the listener of a node that has no successor on its socket. A balancer may need a moment to stop connecting to it.
+type refuser interface {
+	// Refuse closes the listener, and returns when the server has every connection that was queued.
+	Refuse()
+}
+
 // drain tracks a server's connections and listeners for its graceful shutdown.
 type drain struct {
 	handler http.Handler
 	state   func(net.Conn, http.ConnState)
 	base    func(net.Listener) context.Context
 	begun   atomic.Bool
+	refuser atomic.Pointer[refuser]
 
 	mu        sync.Mutex // guards the fields below
 	conns     map[net.Conn]use
@@ -104,6 +120,10 @@ func (d *drain) baseContext(ln net.Listener) context.Context {
 		d.mu.Unlock()
 	}
 
+	if r, ok := ln.(refuser); ok {
+		d.refuser.Store(&r)
+	}
+
 	if d.base != nil {
 		return d.base(ln)
 	}
@@ -120,6 +140,11 @@ func (d *drain) pause(ctx context.Context) {
 	for _, l := range listeners {
 		l.pause()
 		l.settle(ctx)
+	}
+}
+
+func (d *drain) awaitQuiet(ctx context.Context, begun time.Time) {
+	for d.busy(begun) && clock.Pause(ctx, drainEvery) {
 	}
 }
 
