@@ -141,7 +141,13 @@ platform-trials: image dist/systemd.tar ## deploy releases with faulty routes un
 	$(GO) test -count=1 -tags container,engine -timeout 35m -v -run 'FaultyRoutes/$(TRIALS)' \
 	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/platform/containers
 
-.PHONY: deploys
+.PHONY: differential passing deploys
+differential: ## compare SEEDS generated requests, starting at SEED, when passed to another node and when served directly
+	$(GO) test -count=1 -timeout=2h ./node/internal/release/traffic/differential -args -seed $(SEED) -seeds $(SEEDS)
+
+passing: ## pass clients between real processes of this version and of Segue 0.5.0
+	$(GO) test -tags e2e -count=1 -timeout=10m ./test/process/passing
+
 deploys: ## deploy DEPLOYS identical releases behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run TestGoodDeploys ./traffic -args -deploys $(or $(DEPLOYS),20) $(if $(filter on,$(BUSY)),-busy)
 
