@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/traffic"
 	"github.com/segue-cluster/segue/takeover"
 )
 
@@ -183,12 +184,17 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	hijacked := hijack.NewTracker()
 	defer hijacked.Close()
 
+	handler, enclose := traffic.InsideH2C(server.Handler)
+	server.Handler = handler
+
 	// The wrappers after the splitter run on the client's node, not on the one that serves a request.
 	splitter := n.splitTraffic(serving, server, ln, hijacked)
-	hijacked.Track(server)
 	n.connLimiter.Guard(open, server)
 
 	shutdown := takeover.Graceful(server)
+	server.Handler = enclose(server.Handler)
+	hijacked.Track(server)
+
 	hosting, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
 

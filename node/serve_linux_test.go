@@ -11,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/h2c" //nolint:staticcheck // deprecated, but services use it
+
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
@@ -93,4 +96,40 @@ func TestBusyServerAcceptsForAMomentAfterAStop(t *testing.T) {
 		_, err := n.Request(t.Context(), http.MethodGet, server.Addr, "")
 		fleettest.Must(t, errors.Join(err, c.WaitExit(n)))
 	})
+}
+
+// The server no longer knows a connection that h2c.NewHandler has taken over, so only a response can ask its client to leave.
+func TestStopFailsNoRequestBehindH2CHandler(t *testing.T) {
+	t.Parallel()
+
+	var answered atomic.Int64
+
+	slow := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(20 * time.Millisecond) })
+	server := &http.Server{Addr: fleettest.Addr(t), Handler: h2c.NewHandler(slow, &http2.Server{})} //nolint:staticcheck // see the import
+
+	c := testcluster.NewLoopback(t)
+	n := c.LaunchWith(node.Config{Shards: 1, Kinds: []node.Kind{counterKind()}}, testcluster.NodeOptions{Server: server})
+	c.WaitReady(n)
+
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+
+	failed := make(chan error)
+
+	go func() {
+		for ; ; answered.Add(1) {
+			if _, err := fleet.Post(t.Context(), &http.Client{Transport: transport}, "http://"+server.Addr, "write"); err != nil {
+				failed <- err
+
+				return
+			}
+		}
+	}()
+
+	c.Await("the client is busy", func() bool { return answered.Load() > 0 })
+	c.MustStop(n)
+
+	if err := <-failed; !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("a request was neither answered nor refused: %v", err)
+	}
 }

@@ -34,11 +34,10 @@ func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net
 		cfg.LocalPaths = defaultLocalPaths()
 	}
 
-	handler, replace := traffic.InsideH2C(server.Handler)
-	counted := n.release.Routes.Wrap(handler)
+	counted := n.release.Routes.Wrap(server.Handler)
 	splitter := traffic.NewSplitter(serving, server, counted, hijacked, cfg)
 
-	server.Handler = replace(splitter)
+	server.Handler = splitter
 	n.release.Routes.IsProbe = splitter.AboutNode
 	n.release.Passed.LocalPaths = cfg.LocalPaths
 	n.receiveTraffic(serving, server, counted, ln)
