@@ -173,7 +173,7 @@ func writeBody[T string | []byte](w *response, p T) (int, error) {
 	case excess && !w.q.HTTP2:
 		refusal = http.ErrContentLength
 	case excess && w.committed && w.declared > 0:
-		refusal = errHTTP2Length
+		return 0, errHTTP2Length
 	case w.written > http2Buffer, w.written > http1Buffer && !w.q.HTTP2:
 		w.commit(false)
 	}
