@@ -53,7 +53,7 @@ type RolloutPolicy struct {
 	// ready, or was rejected, passes all other clients to the release that serves. Default: off.
 	Traffic bool
 	// LocalPaths are the URL paths that neither this node nor those of another release pass on. One that ends with a slash
-	// includes the paths below it. Default, if nil: /health, /healthz, /livez, /readyz, /metrics and /debug/.
+	// includes the paths below it. Default, if nil: /health, /health/, /healthz, /livez, /readyz, /metrics and /debug/.
 	LocalPaths []string
 }
 

@@ -28,7 +28,7 @@ func rolloutFlags(f *flag.FlagSet, c *Config) {
 	f.BoolVar(&c.Rollout.Traffic, "rollout-traffic", false,
 		"serve each stage's share of the clients of the service's own routes during a rollout to this release")
 	f.Func("rollout-local-paths",
-		"URL `paths` that this node never passes to another release (default "+strings.Join(defaultLocalPaths(), ",")+")",
+		"URL `paths` that are never passed between this and another release (default "+strings.Join(defaultLocalPaths(), ",")+")",
 		c.Rollout.addLocalPaths)
 	f.StringVar(&c.rehearsalOnly, "rehearsal-only", "",
 		"run no handler, timer or hook, and take this `release` name; set by segue rehearse --backup")

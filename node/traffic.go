@@ -67,7 +67,7 @@ func (n *Node) receiveTraffic(serving context.Context, server *http.Server, hand
 }
 
 func defaultLocalPaths() []string {
-	return []string{"/health", "/healthz", "/livez", "/readyz", "/metrics", "/debug/"}
+	return []string{"/health", "/health/", "/healthz", "/livez", "/readyz", "/metrics", "/debug/"}
 }
 
 // split returns the clients that this node passes on, and a channel that is closed when that may have changed.

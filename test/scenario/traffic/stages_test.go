@@ -52,7 +52,7 @@ func TestClientsFollowTheStagesThroughEveryNode(t *testing.T) {
 		s.resume()
 		s.expect("in the bake", clients, clients)
 
-		for path, want := range map[string]string{"/healthz": oldRelease, "/debug/vars": oldRelease, "/healthy-food": newRelease} {
+		for path, want := range map[string]string{"/healthz": oldRelease, "/health/ready": oldRelease, "/debug/vars": oldRelease, "/healthy-food": newRelease} {
 			if got := s.get(s.old[0], path, 0); got != want {
 				s.t.Errorf("%s is served by %s, want %s", path, got, want)
 			}
