@@ -75,7 +75,7 @@ type Subsystem struct {
 func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 	s := &Subsystem{Routes: &routestats.Stats{IsSecondTry: link.IsSecondTry}, checksAnswers: cfg.ChecksAnswers}
 
-	s.Passed = &traffic.Receiver{Enabled: cfg.TakesTraffic, Accepted: c.Readiness.Err}
+	s.Passed = &traffic.Receiver{Enabled: cfg.TakesTraffic, Accepted: func() error { return accepted(c) }}
 	s.Passed.Budget.Bytes = func() int { return traffic.BudgetUnder(c.Memory.Limit()) }
 
 	s.Preflight = newPreflight(&cfg.Stored, c, p)
@@ -84,6 +84,21 @@ func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 	s.addReadiness(cfg, c, p)
 
 	return s
+}
+
+// accepted returns why a check or rollout keeps the node unready, unless its release has all clients. The target of an undo
+// has them before it turns ready, and the undone release no longer answers any.
+func accepted(c *core.Subsystem) error {
+	err := c.Readiness.Err()
+	if err != nil {
+		c.Cluster.Table(func(t *ownership.Table) {
+			if traffic.HasAllClients(t, c.Name.Release) {
+				err = nil
+			}
+		})
+	}
+
+	return err
 }
 
 // An Operator carries out what this subsystem decides.

@@ -129,6 +129,39 @@ func TestRejectedReleaseServesOnceNoOtherRuns(t *testing.T) {
 	})
 }
 
+// The nodes of the undone release are the only ready ones until its hook has run, so they get all clients.
+func TestUndoServesClientsBeforeItsTargetIsReady(t *testing.T) {
+	t.Parallel()
+
+	automatic := func(cfg *node.Config, _ *http.Server) { cfg.AutoRollout = true }
+
+	simulate(t, func(s *site) {
+		undone := s.launch(newRelease, automatic, func(cfg *node.Config, _ *http.Server) {
+			cfg.RolloutHooks.AfterRollback.Func = func(context.Context, admin.HookCall) error {
+				time.Sleep(30 * time.Second)
+
+				return nil
+			}
+		})
+		s.AwaitWithin(30*time.Minute, "the release is ready", func() bool { return undone.Ready(s.t.Context()) == nil })
+
+		for _, old := range slices.Backward(s.old) {
+			s.MustStop(old)
+		}
+
+		s.Advance(20 * time.Second)
+
+		previous := s.launch(oldRelease, automatic)
+		s.Advance(settleTime)
+
+		if previous.Ready(s.t.Context()) == nil {
+			s.t.Fatal("the previous release is ready before the hook has run")
+		}
+
+		s.expectOnly(oldRelease, undone, func() bool { return previous.Ready(s.t.Context()) == nil })
+	})
+}
+
 // The routes of a node that cannot join may be all that tells an operator why.
 func TestNodeThatFindsNoClusterServesItself(t *testing.T) {
 	t.Parallel()

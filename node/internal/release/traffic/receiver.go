@@ -38,7 +38,7 @@ type Receiver struct {
 	Enabled bool
 	// Fit returns why the node cannot serve requests now, or nil.
 	Fit func() error
-	// Accepted returns why a check or rollout of its release keeps the node unready, or nil. Until then, the node takes
+	// Accepted returns why the node's release may not serve the clients of another, or nil. Until then, the node takes
 	// clients only as the target of a rollout.
 	Accepted func() error
 	// LocalPaths are the URL paths that other nodes should not pass.

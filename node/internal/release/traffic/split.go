@@ -85,6 +85,17 @@ func SplitOf(t *ownership.Table, self Standing) Split {
 	return s
 }
 
+// HasAllClients reports whether the latest rollout has given all clients to a release.
+func HasAllClients(t *ownership.Table, release string) bool {
+	if len(t.Rollouts) == 0 {
+		return false
+	}
+
+	ro := &t.Rollouts[len(t.Rollouts)-1]
+
+	return ro.To == release && ro.From != release && rollout.ClientShare(t, ro) == buckets
+}
+
 // rankOf counts the members that are like me, and those of them that joined earlier. It includes draining ones, which still get clients.
 func rankOf(t *ownership.Table, me *ownership.Member) (earlier, all int) {
 	for _, m := range t.Members {
