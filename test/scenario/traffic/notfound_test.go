@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
@@ -54,4 +55,26 @@ func TestAssetsOfBothReleasesLoadDuringARollout(t *testing.T) {
 		s.abort()
 		s.expectAssets("after a rollback", oldRelease)
 	})
+}
+
+// Each release answers within the server's timeout, but both together do not.
+func TestSecondTryDoesNotUseUpTheWriteTimeout(t *testing.T) {
+	t.Parallel()
+
+	search := route("GET /search", func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(1500 * time.Millisecond)
+		http.NotFound(w, r)
+	})
+
+	simulate(t, func(s *site) {
+		s.start(newRelease, search)
+		s.rollOut(50, 100)
+
+		for client := range clients / 10 {
+			resp, err := s.old[0].Request(s.t.Context(), http.MethodGet, target(s.old[0], "/search"), "", "X-Forwarded-For", addressOf(client))
+			if err != nil || resp.Status != http.StatusNotFound {
+				s.t.Fatalf("client %d got %+v, %v, want status 404", client, resp, err)
+			}
+		}
+	}, search)
 }

@@ -5,6 +5,8 @@ package traffic_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -96,7 +98,7 @@ func TestRejectedNodeDoesNotStandInForAnUnreachableRelease(t *testing.T) {
 	t.Parallel()
 
 	simulate(t, func(s *site) {
-		n := s.launch(newRelease, failsBeforeMoving, func(_ *node.Config, server *http.Server) { server.WriteTimeout = 0 })
+		n := s.launch(newRelease, failsBeforeMoving)
 		s.Await("the release is rejected", func() bool { return s.isRejected(n) })
 
 		s.Partition(n)
@@ -167,11 +169,30 @@ func TestNodeThatFindsNoClusterServesItself(t *testing.T) {
 	t.Parallel()
 
 	simulate(t, func(s *site) {
-		n := s.launch(newRelease, func(cfg *node.Config, server *http.Server) {
-			cfg.Join, cfg.Expect = []string{"10.9.9.9:7946"}, 3
-			server.WriteTimeout = 0
-		})
+		n := s.launch(newRelease, findsNoCluster)
 		s.Advance(0)
 		s.expectOnly(newRelease, n, func() bool { return true })
+	})
+}
+
+func findsNoCluster(cfg *node.Config, _ *http.Server) {
+	cfg.Join, cfg.Expect = []string{"10.9.9.9:7946"}, 3
+}
+
+// The request waits for longer than the server's timeouts.
+func TestWaitDoesNotUseUpTheTimeoutsOfARequest(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		n := s.launch(newRelease, findsNoCluster, route("POST /count", func(w http.ResponseWriter, r *http.Request) {
+			size, _ := io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, size)
+		}))
+		s.Advance(0)
+
+		resp, err := n.Request(s.t.Context(), http.MethodPost, target(n, "/count"), strings.Repeat("x", 20_000))
+		if err != nil || resp.Body != "20000" {
+			s.t.Errorf("the node answered %+v, %v, want the size of the whole body", resp, err)
+		}
 	})
 }

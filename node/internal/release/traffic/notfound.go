@@ -55,6 +55,8 @@ func (s *Splitter) tryOther(w http.ResponseWriter, r *http.Request, client uint6
 		return nil
 	}
 
+	s.postponeTimeouts(w, r, secondTryTimeout)
+
 	ctx, cancel := context.WithCancelCause(link.WithSecondTry(r.Context()))
 	defer cancel(nil)
 

@@ -97,6 +97,7 @@ func (s *Splitter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 		if patience == nil {
 			patience = time.After(maxHold)
+			s.postponeTimeouts(w, r, maxHold)
 		}
 
 		select {
@@ -107,6 +108,20 @@ func (s *Splitter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 			return
 		}
+	}
+}
+
+// postponeTimeouts lets the server's timeouts for an unread request begin after a delay that the splitter may cause. Otherwise
+// a handler could run although its response can no longer be sent.
+func (s *Splitter) postponeTimeouts(w http.ResponseWriter, r *http.Request, delay time.Duration) {
+	client, begin := http.NewResponseController(w), time.Now().Add(delay)
+
+	if s.server.ReadTimeout > 0 && r.ContentLength != 0 { // without a body, the deadline would only cancel the request
+		_ = client.SetReadDeadline(begin.Add(s.server.ReadTimeout))
+	}
+
+	if s.server.WriteTimeout > 0 {
+		_ = client.SetWriteDeadline(begin.Add(s.server.WriteTimeout))
 	}
 }
 
