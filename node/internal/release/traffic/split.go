@@ -99,7 +99,7 @@ func HasAllClients(t *ownership.Table, release string) bool {
 // rankOf counts the members that are like me, and those of them that joined earlier. It includes draining ones, which still get clients.
 func rankOf(t *ownership.Table, me *ownership.Member) (earlier, all int) {
 	for _, m := range t.Members {
-		if m.Release == me.Release && m.Hosting == me.Hosting && !m.Fenced {
+		if m.Release == me.Release && m.Hosting == me.Hosting && (!m.Fenced || m.Node == me.Node) {
 			all++
 
 			if m.Inc < me.Inc {

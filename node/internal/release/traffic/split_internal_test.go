@@ -3,6 +3,9 @@ package traffic
 import (
 	"slices"
 	"testing"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
 func TestPartnersKeepTheBalancersDistribution(t *testing.T) {
@@ -32,5 +35,21 @@ func TestPartnersKeepTheBalancersDistribution(t *testing.T) {
 				t.Errorf("%d nodes pass their clients to %d as %v, want equal shares", nodes, peers, all)
 			}
 		}
+	}
+}
+
+// A node has clients until it has stopped, which follows its fence.
+func TestFencedNodeHasAPartner(t *testing.T) {
+	t.Parallel()
+
+	me := ownership.Member{Node: segue.NodeID{2}, Inc: 2, Fenced: true}
+	table := &ownership.Table{Members: map[segue.NodeID]ownership.Member{{1}: {Node: segue.NodeID{1}, Inc: 1}, me.Node: me}}
+
+	var s Split
+
+	s.Rank, s.Nodes = rankOf(table, &me)
+
+	if partner := s.partner(0, 2); partner != 1 {
+		t.Errorf("the second node passes to index %d of 2 nodes, want 1", partner)
 	}
 }
