@@ -5,7 +5,10 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"runtime"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -122,4 +125,45 @@ func TestBrokenLinkDoesNotCompleteAResponse(t *testing.T) {
 			t.Errorf("the client read %q and %v, want a broken response", text, err)
 		}
 	})
+}
+
+// A long poll may write its status before it waits.
+func TestWaitingResponseHoldsLittleMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
+	const polls, limit = 200, 40 << 10
+
+	var waiting, clients sync.WaitGroup
+
+	answer := make(chan struct{})
+	p := current.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, "[")
+		waiting.Done()
+		<-answer
+	}, func(s *httptest.Server) { s.EnableHTTP2 = true }).passAll()
+
+	defer clients.Wait()
+	defer close(answer)
+
+	before := liveHeap()
+
+	waiting.Add(polls)
+
+	for range polls {
+		clients.Go(func() { p.send(http.MethodGet, "/", "", nil) })
+	}
+
+	waiting.Wait()
+
+	if each := (liveHeap() - before) / polls; each > limit {
+		t.Errorf("each request holds %d bytes on both nodes and its client, want at most %d", each, limit)
+	}
+}
+
+func liveHeap() int {
+	var stats runtime.MemStats
+
+	runtime.GC()
+	runtime.GC() // a pool keeps its buffers for one cycle
+	runtime.ReadMemStats(&stats)
+
+	return int(stats.HeapAlloc)
 }

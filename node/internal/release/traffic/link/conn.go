@@ -67,7 +67,7 @@ func (c *hijackedConn) Write(p []byte) (int, error) {
 		}
 
 		part := p[n:min(n+maxWrite, len(p))]
-		c.out.pending = append(c.out.ops().begin(opWrite, len(part)), part...)
+		addBytes(c.out, opWrite, part)
 
 		// The connection borrows nothing, so that the handler notices a slow client as early as on a socket.
 		if err := c.out.send(false, expired); err == nil {

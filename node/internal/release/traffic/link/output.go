@@ -28,13 +28,30 @@ type output struct {
 }
 
 // ops returns the pending ops, for the caller to extend and store.
-func (o *output) ops() batch {
-	if o.buffer == nil {
-		o.buffer = mux.Alloc(mux.FullFrame)
+func (o *output) ops() batch { return o.opsWithRoom(0) }
+
+// opsWithRoom is like ops, with room for size more bytes if they fit into a frame. The buffer grows on demand, because a
+// handler may wait for long while a few ops are pending.
+func (o *output) opsWithRoom(size int) batch {
+	needed := min(max(len(o.pending), mux.HeaderSize)+size, mux.FullFrame)
+
+	switch {
+	case o.buffer == nil:
+		o.buffer = mux.Alloc(needed)
 		o.pending = batchIn(o.buffer)
+	case needed > cap(o.pending):
+		larger := mux.Alloc(min(2*needed, mux.FullFrame))
+		o.pending = append(larger.Bytes[:0], o.pending...)
+		o.buffer.Free()
+		o.buffer = larger
 	}
 
 	return o.pending
+}
+
+// addBytes adds an op whose argument is p.
+func addBytes[T string | []byte](o *output, code op, p T) {
+	o.pending = append(o.opsWithRoom(opHeaderSize+len(p)).begin(code, len(p)), p...)
 }
 
 // write adds the ops for one write in parts of up to limit bytes, and sends those that fill a message.
@@ -51,7 +68,7 @@ func write[T string | []byte](o *output, p T, limit int) error {
 			}
 		}
 
-		o.pending = append(o.ops().begin(opWrite, size), p[n:n+size]...)
+		addBytes(o, opWrite, p[n:n+size])
 
 		if len(o.pending) >= mux.FullFrame/2 {
 			if err := o.send(true, nil); err != nil {

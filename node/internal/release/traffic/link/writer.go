@@ -65,7 +65,7 @@ func (s sendfileWriter) Write(p []byte) (int, error) {
 	defer out.lock.release()
 
 	s.w.written += int64(len(p))
-	out.pending = append(out.ops().begin(opSendfile, len(p)), p...)
+	addBytes(out, opSendfile, p)
 
 	if err := out.send(true, nil); err != nil {
 		return 0, err
