@@ -145,10 +145,12 @@ func (e *exchange) reportsUnready(status int) bool {
 	return status == http.StatusServiceUnavailable && e.stats.IsProbe != nil && e.stats.IsProbe(e.request)
 }
 
-// confirmsNotFound reports whether a response repeats the other release's 404. Counting it would give a release with a small
-// share of the clients the missing paths of all of them.
+// confirmsNotFound reports whether a response is a 4xx after the other release's 404. Counting it would give a release with a
+// small share of the clients the missing paths of all of them.
 func (e *exchange) confirmsNotFound(status int) bool {
-	return status == http.StatusNotFound && e.stats.IsSecondTry != nil && e.stats.IsSecondTry(e.request)
+	rejects := status >= http.StatusBadRequest && status < http.StatusInternalServerError
+
+	return rejects && e.stats.IsSecondTry != nil && e.stats.IsSecondTry(e.request)
 }
 
 func (e *exchange) countDuration(pattern string) {

@@ -208,7 +208,7 @@ func (f *firstTry) settle() {
 	_, _ = f.w.Write(f.body) // it is only buffered
 }
 
-// A secondTry sends a response only if it is better than a 404.
+// A secondTry sends a response unless it is an error, which the first try may have caused by using up a nonce or a quota.
 type secondTry struct {
 	w        http.ResponseWriter
 	header   http.Header
@@ -224,7 +224,7 @@ func (t *secondTry) WriteHeader(status int) {
 		return
 	}
 
-	if t.decide(status != http.StatusNotFound && status < http.StatusInternalServerError) {
+	if t.decide(status < http.StatusBadRequest) {
 		t.w.WriteHeader(status)
 	}
 }

@@ -45,7 +45,7 @@ func (o outcome) beginsUsefully() bool {
 
 	status := o.Client[0].Text[:3]
 
-	return status == "101" || (status >= "200" && status < "500" && status != "404")
+	return status == "101" || (status >= "200" && status < "400")
 }
 
 func TestFirst404StandsUnlessTheSecondTryIsUseful(t *testing.T) {
@@ -56,6 +56,7 @@ func TestFirst404StandsUnlessTheSecondTryIsUseful(t *testing.T) {
 
 	for name, script := range map[string][]step{
 		"404":   {{Do: setHeader, Name: "Set-Cookie", Value: "a=b"}, {Do: writeStatus, N: 404}, {Do: write, N: 300_000}, {Do: flush}},
+		"429":   {{Do: writeStatus, N: 429}},
 		"500":   {{Do: writeStatus, N: 103}, {Do: writeStatus, N: 500}, {Do: copyFrom, N: 10}},
 		"panic": {{Do: crash}},
 		"hang":  hangs,
