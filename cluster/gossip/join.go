@@ -73,7 +73,9 @@ func (g *Gossip) Joined() bool {
 // reconnect contacts, until ctx ends, every address that should have a member but has none. Memberlist forgets a
 // failed member after [Timing.GossipToTheDead], so it would never heal a longer partition by itself.
 func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, self netip.AddrPort) {
-	met := g.table.met
+	// A contact by a peer must not postpone the first round: that peer may not know the cluster yet either.
+	var met <-chan struct{}
+
 	backoff := clock.Backoff{Min: firstRetry, Max: lastRetry}
 
 	if g.cfg.SeedsListAll { // cap the backoff, which would add to the wait for an uncached DNS answer
@@ -83,7 +85,7 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 
-	for {
+	for first := true; ; first = false {
 		select {
 		case <-ctx.Done():
 			return
@@ -99,6 +101,11 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 		start := time.Now()
 		g.try(ctx, list, self)
 		g.looked()
+
+		if first {
+			met = g.table.met
+		}
+
 		timer.Reset(max(jitter(backoff.Next())-time.Since(start), firstRetry/10))
 	}
 }

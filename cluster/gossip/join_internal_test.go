@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
@@ -197,3 +198,21 @@ func TestOwnAddr(t *testing.T) {
 type empty struct{}
 
 func (empty) LookupNetIP(context.Context, string, string) ([]netip.Addr, error) { return nil, nil }
+
+// A node that starts beside others may be contacted first, by one that does not know the cluster yet either.
+func TestFirstRoundIsNotSkippedAfterAContact(t *testing.T) {
+	for range 50 { // select chooses at random
+		synctest.Test(t, func(t *testing.T) {
+			g := &Gossip{cfg: Config{Timing: LANTiming()}, table: newTable("self", [8]byte{}), sockets: &sockets{}}
+			close(g.table.met)
+
+			go g.reconnect(t.Context(), nil, netip.AddrPort{})
+
+			synctest.Wait()
+
+			if !g.JoinState().Looked {
+				t.Fatal("the node has not tried its seeds")
+			}
+		})
+	}
+}
