@@ -15,8 +15,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
 )
 
-// joinGrace is how long a starting node keeps its clients waiting although it has seen no other release.
-const joinGrace = 5 * time.Second
+// joinGrace is how long a starting node answers no client although it has seen no other release. It covers several rounds of
+// discovery, in case the first ones find only other new nodes.
+const joinGrace = 30 * time.Second
 
 // splitTraffic wraps the server's handler, so that its requests are counted and follow the stages of rollouts until serving is done.
 func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net.Listener, hijacked *hijack.Tracker) *traffic.Splitter {

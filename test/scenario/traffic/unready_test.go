@@ -170,7 +170,13 @@ func TestNodeThatFindsNoClusterServesItself(t *testing.T) {
 
 	simulate(t, func(s *site) {
 		n := s.launch(newRelease, findsNoCluster)
-		s.Advance(0)
+		s.Advance(10 * time.Second)
+
+		if resp, err := n.Request(s.t.Context(), http.MethodGet, target(n, "/"), ""); resp.Status != http.StatusServiceUnavailable {
+			s.t.Errorf("while it may yet find a cluster, the node answered %+v, %v; want status 503", resp, err)
+		}
+
+		s.Advance(5 * time.Second)
 		s.expectOnly(newRelease, n, func() bool { return true })
 	})
 }
@@ -188,7 +194,7 @@ func TestWaitDoesNotUseUpTheTimeoutsOfARequest(t *testing.T) {
 			size, _ := io.Copy(io.Discard, r.Body)
 			fmt.Fprint(w, size)
 		}))
-		s.Advance(0)
+		s.Advance(25 * time.Second) // it begins to serve itself 5 s later
 
 		resp, err := n.Request(s.t.Context(), http.MethodPost, target(n, "/count"), strings.Repeat("x", 20_000))
 		if err != nil || resp.Body != "20000" {
