@@ -133,6 +133,10 @@ func (x *exchange) begin(arg []byte) {
 	x.cohort = q.Cohort
 	x.ctx, x.cancel = context.WithCancel(hijack.WithPeerLossDetector(parent, x.detectPeerLoss))
 
+	if q.Canceled {
+		x.cancel()
+	}
+
 	go x.serveRequest(&q, err)
 }
 

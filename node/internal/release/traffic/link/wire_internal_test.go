@@ -21,7 +21,7 @@ func TestGolden(t *testing.T) {
 		Declined: "why", Final: true, Terms: Terms{LocalPaths: []string{"/debug/"}, ReadTimeout: time.Second, WriteTimeout: time.Minute},
 	})
 	wiretest.Message(t, "request", &request{
-		Cohort: "7", SecondTry: true, Method: "POST", URI: "/a?b", Proto: "HTTP/1.1", Host: "shop", Header: fields, Length: -1,
+		Cohort: "7", SecondTry: true, Canceled: true, Method: "POST", URI: "/a?b", Proto: "HTTP/1.1", Host: "shop", Header: fields, Length: -1,
 		Encoding: []string{"chunked"}, Trailer: fields, Close: true, Remote: "192.0.2.1:5", Local: "10.0.0.1:80",
 		TLS: &TLSState{
 			Version: tls.VersionTLS13, Cipher: 1, Curve: 2, Resumed: true, ECH: true, Protocol: "h2", ServerName: "shop",
