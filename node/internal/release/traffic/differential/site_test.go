@@ -163,7 +163,7 @@ func (s *site) start(ctx context.Context, w way) net.Conn {
 	near, far := s.connect()
 	if s.Protocol.hasTLS() {
 		config := tlsConfig(s.Protocol)
-		near, far = tls.Client(near, config), tls.Server(far, config)
+		near, far = tls.Client(near, config), tls.Server(&recordConn{Conn: far}, config)
 	}
 
 	context.AfterFunc(ctx, func() { server.Close() })
@@ -270,6 +270,22 @@ func (s socket) SetWriteDeadline(t time.Time) error {
 
 func (s socket) SetDeadline(t time.Time) error {
 	return errors.Join(s.SetReadDeadline(t), s.SetWriteDeadline(t))
+}
+
+// A recordConn writes nothing after a failed write. A TLS client would answer the next record with an alert, and for that wait
+// on a mutex that its writer holds, which stops the simulated clock.
+type recordConn struct {
+	net.Conn
+
+	failure error // guarded by the mutex of the tls.Conn
+}
+
+func (c *recordConn) Write(p []byte) (n int, err error) {
+	if c.failure == nil {
+		n, c.failure = c.Conn.Write(p)
+	}
+
+	return n, c.failure
 }
 
 // A listener yields one connection.
