@@ -109,6 +109,12 @@ func (c *comparison) hideRaces() {
 		c.hideClient(about(topicReuse))
 	}
 
+	// After "Connection: close", the connection ends with a failed stream, and a call may return the error of either.
+	if c.Protocol.isHTTP2() && slices.Contains(c.Script, step{Do: setHeader, Name: "Connection", Value: "close"}) {
+		failed := firstFailure(c.direct.Handler)
+		c.hideHandler(func(e event) bool { return about(topicWrite, topicPush)(e) && e.At >= failed })
+	}
+
 	// An HTTP/1 server may discard a part of a long body, and let the handler read on.
 	if slices.ContainsFunc(c.direct.Handler, about(topicCorrupt)) {
 		c.hideHandler(about(topicCorrupt))
