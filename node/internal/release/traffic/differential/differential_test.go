@@ -40,6 +40,19 @@ func TestClientAndHandlerObserveTheSame(t *testing.T) {
 	}
 }
 
+// An HTTP/1 server keeps a connection only if the unread rest of the body has up to 256 KiB.
+func TestUnreadBodyAtTheLimit(t *testing.T) {
+	for size := 256<<10 - 1; size <= 256<<10+2; size++ {
+		s := &scenario{
+			Protocol: http11, Method: http.MethodPost, Target: "/", Header: http.Header{}, Parts: []part{{0, 10}, {0, size - 10}}, Chunked: true,
+		}
+
+		if diff := difference(s, passed, run(t, s, direct), run(t, s, passed), nil); diff != "" {
+			t.Errorf("%d bytes:\n%s", size, diff)
+		}
+	}
+}
+
 func TestEachExceptionIsNeeded(t *testing.T) {
 	for i, e := range exceptions {
 		s := e.example

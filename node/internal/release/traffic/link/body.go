@@ -211,18 +211,18 @@ func (b *body) beforeResponse(closes bool) (abandoned bool) {
 	return !b.closed.Load()
 }
 
-// discard reads and drops up to limit bytes. It returns nil only if there may be more. The caller holds b.lock.
+// discard reads and drops up to limit bytes. Like [io.CopyN], it returns nil if it has reached the limit. The caller holds b.lock.
 func (b *body) discard(limit int) error {
 	buffer := mux.Alloc(minRead)
 	defer buffer.Free()
 
 	for limit > 0 {
 		n, err := b.readLocked(buffer.Bytes[:min(limit, minRead)])
-		if err != nil {
+		limit -= n
+
+		if err != nil && limit > 0 {
 			return err
 		}
-
-		limit -= n
 	}
 
 	return nil
