@@ -40,9 +40,8 @@ func TestClientAndHandlerObserveTheSame(t *testing.T) {
 	}
 }
 
-// An HTTP/1 server keeps a connection only if the unread rest of the body has up to 256 KiB.
 func TestUnreadBodyAtTheLimit(t *testing.T) {
-	for size := 256<<10 - 1; size <= 256<<10+2; size++ {
+	for size := maxDiscard - 1; size <= maxDiscard+2; size++ {
 		s := &scenario{
 			Protocol: http11, Method: http.MethodPost, Target: "/", Header: http.Header{}, Parts: []part{{0, 10}, {0, size - 10}}, Chunked: true,
 		}

@@ -23,6 +23,10 @@ var exceptions = []exception{
 			notFound := slices.ContainsFunc(c.Script, func(st step) bool { return st.Do == writeStatus && st.N == 404 })
 			if notFound && c.got.Runs == 2 && c.Parts == nil && c.onlyReads() {
 				c.got.Runs = 1
+
+				if c.Timeouts.Write != 0 { // it starts again for the second try
+					c.hideFrom(middleOf(0) + c.Timeouts.Write)
+				}
 			}
 		},
 	},
@@ -93,6 +97,9 @@ func (c *comparison) hideFrom(at time.Duration) {
 }
 
 const never = time.Hour
+
+// maxDiscard is how much of an unread body an HTTP/1 server reads to keep the connection.
+const maxDiscard = 256 << 10
 
 func (e event) says(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.Text, text) })
@@ -173,7 +180,11 @@ func hideReadAhead(c *comparison) {
 	}
 
 	timed := c.Timeouts.Read != 0 || c.has(readDeadline)
-	if c.has(enableDuplex) || c.Protocol == http10 || timed || (c.Chunked && c.has(closeBody)) {
+
+	// The server may get the last bytes of a body without its end, which also holds for the longest body that Close discards.
+	endUnread := (c.has(closeBody) && (c.Chunked || c.length() == maxDiscard)) || (c.Chunked && c.Expect && c.has(readSome))
+
+	if c.has(enableDuplex) || c.Protocol == http10 || timed || endUnread {
 		c.hideReuse()
 	}
 
@@ -183,6 +194,12 @@ func hideReadAhead(c *comparison) {
 
 	if timed && incomplete && canceled < firstEvent(c.direct.Handler, topicContext, "canceled") {
 		c.hideFrom(canceled)
+	}
+
+	// A deadline does not cancel the request when the server discards a body that had arrived before it.
+	discarded := firstEvent(c.direct.Handler, topicContext, "canceled")
+	if timed && discarded < min(canceled, firstEvent(c.direct.Handler, topicRead, " trailer ")) {
+		c.hideHandler(func(e event) bool { return e.Topic == topicContext && e.At >= discarded })
 	}
 
 	// A read may get bytes that had arrived before its deadline or the client's departure, and the script then takes another course.
