@@ -115,6 +115,10 @@ func generate(seed uint64) *scenario {
 		s.Leave, s.Halfway = 1+g.IntN(4), s.Protocol == http11 && g.chance(40)
 	}
 
+	if s.Expect && s.Leave == continuePatience { // the departure would race with the body
+		s.Leave++
+	}
+
 	if g.chance(10) {
 		s.Timeouts.Read = time.Duration(g.IntN(4))*tick + tick + readOffset - middleOf(0)
 	}
