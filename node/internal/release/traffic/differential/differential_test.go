@@ -52,6 +52,20 @@ func TestUnreadBodyAtTheLimit(t *testing.T) {
 	}
 }
 
+// On HTTP/1.0, a response without a length ends the connection, so the server does not await the request's body.
+func TestResponseWithoutLengthPrecedesTheBody(t *testing.T) {
+	for _, st := range []step{{Do: setHeader, Name: "Transfer-Encoding", Value: "chunked"}, {Do: suppressHeader, Name: "Content-Length"}} {
+		s := &scenario{
+			Protocol: http10, Method: http.MethodPost, Target: "/", Header: http.Header{"Connection": {"keep-alive"}},
+			Parts: []part{{2, 10}}, Script: []step{st},
+		}
+
+		if diff := difference(s, passed, run(t, s, direct), run(t, s, passed), exceptions); diff != "" {
+			t.Errorf("%s:\n%s", st.Name, diff)
+		}
+	}
+}
+
 func TestEachExceptionIsNeeded(t *testing.T) {
 	for i, e := range exceptions {
 		s := e.example

@@ -40,6 +40,7 @@ type response struct {
 	encoded   bool // the header has a Transfer-Encoding
 	closing   bool // the header has "Connection: close"
 	trailers  bool // the header announces trailers
+	sizable   bool // net/http adds a Content-Length if the handler returns before the header is sent
 	conn      *hijackedConn
 }
 
@@ -106,7 +107,11 @@ func (w *response) begin(status int) {
 	w.closing = w.header.Get("Connection") == "close"
 	w.trailers = len(w.header["Trailer"]) > 0
 
-	if length := w.header.Get("Content-Length"); length != "" {
+	length := w.header.Get("Content-Length")
+	_, named := w.header["Content-Length"]
+	w.sizable = !w.trailers && !w.encoded && (!named || length != "")
+
+	if length != "" {
 		if n, err := strconv.ParseInt(length, 10, 64); err == nil {
 			w.declared = max(n, -1)
 		}
@@ -132,7 +137,7 @@ func (w *response) commit(final bool) {
 		_ = w.out.send(false, nil) // the next write fails too
 	}
 
-	delimited := w.declared >= 0 || (final && !w.trailers) || !w.allowsBody() || w.q.Method == http.MethodHead
+	delimited := w.declared >= 0 || (final && w.sizable) || !w.allowsBody() || w.q.Method == http.MethodHead
 	closes := w.closing || w.q.Close || (w.q.Proto == "HTTP/1.0" && !delimited)
 
 	if (w.q.Body == onDemand || !w.duplex) && w.body.beforeResponse(closes) {
