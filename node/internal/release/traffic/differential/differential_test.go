@@ -141,8 +141,14 @@ func (c *comparison) hideRaces() {
 		c.hideHandler(func(e event) bool { return about(topicWrite, topicPush)(e) && e.At >= failed })
 	}
 
-	// An HTTP/1 server may discard a part of a long body, and let the handler read on.
-	if slices.ContainsFunc(c.direct.Handler, about(topicCorrupt)) {
+	// A client that leaves may notice its own close or the server's.
+	c.hideClient(func(e event) bool { return e.breaks() && e.At >= c.departure() })
+
+	// An HTTP/1 server may discard a part of a long body, and let the handler read on, unless the discard fails first.
+	mayFail := c.Leave != 0 || c.Timeouts.Read != 0 || c.has(readDeadline)
+	long := !c.Protocol.isHTTP2() && c.Chunked && c.length() > maxDiscard
+
+	if (long && mayFail) || slices.ContainsFunc(c.direct.Handler, about(topicCorrupt)) {
 		c.hideHandler(about(topicCorrupt))
 	}
 }

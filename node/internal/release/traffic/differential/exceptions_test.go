@@ -24,8 +24,8 @@ var exceptions = []exception{
 			if notFound && c.got.Runs == 2 && c.Parts == nil && c.onlyReads() {
 				c.got.Runs = 1
 
-				if c.Timeouts.Write != 0 { // it starts again for the second try
-					c.hideFrom(middleOf(0) + c.Timeouts.Write)
+				if c.Timeouts.Write != 0 { // it starts again for the second try, and replaces the handler's deadline
+					c.hideFrom(min(middleOf(0)+c.Timeouts.Write, firstEvent(c.direct.Handler, topicControl, "")))
 				}
 			}
 		},
@@ -144,6 +144,14 @@ func hideLateFailures(c *comparison) {
 			failed = min(failed, firstEvent(c.direct.Handler, topicContext, "canceled")-tick)
 			c.hideFrom(failed)
 		}
+
+		if c.has(serveContent) { // which does not report its failure, and has then used less of the declared length
+			c.hideHandler(about(topicWrite))
+		}
+
+		if c.has(writeDeadline) && c.has(copyFrom, serveContent) && !c.Protocol.isHTTP2() { // with a new deadline, a copy bypasses the failed buffer
+			c.hideClient(func(e event) bool { return e.At >= failed })
+		}
 	}
 
 	c.hideHandler(func(e event) bool { return about(topicWrite, topicControl)(e) && e.At >= min(failed, c.departure()) })
@@ -174,6 +182,10 @@ func hideReadAhead(c *comparison) {
 
 	c.hideClient(event.breaks) // the server may close the connection without awaiting the rest of the body
 
+	if c.Protocol == http10 && c.length() > maxDiscard { // the same close ends a response without a length
+		c.hideClient(about(topicEnd))
+	}
+
 	if c.has(abort, crash) { // what the server has buffered is sent at that close
 		last := c.direct.Handler[len(c.direct.Handler)-1].At
 		c.hideClient(func(e event) bool { return e.At >= last })
@@ -182,7 +194,7 @@ func hideReadAhead(c *comparison) {
 	timed := c.Timeouts.Read != 0 || c.has(readDeadline)
 
 	// The server may get the last bytes of a body without its end, which also holds for the longest body that Close discards.
-	endUnread := (c.has(closeBody) && (c.Chunked || c.length() == maxDiscard)) || (c.Chunked && c.Expect && c.has(readSome))
+	endUnread := (c.has(closeBody) && (c.Chunked || c.length() >= maxDiscard)) || (c.Chunked && c.Expect && c.has(readSome))
 
 	if c.has(enableDuplex) || c.Protocol == http10 || timed || endUnread {
 		c.hideReuse()
@@ -200,6 +212,11 @@ func hideReadAhead(c *comparison) {
 	discarded := firstEvent(c.direct.Handler, topicContext, "canceled")
 	if timed && discarded < min(canceled, firstEvent(c.direct.Handler, topicRead, " trailer ")) {
 		c.hideHandler(func(e event) bool { return e.Topic == topicContext && e.At >= discarded })
+	}
+
+	// If the discard has missed the deadline, a new deadline does not revive the body.
+	if failed := firstEvent(c.got.Handler, topicRead, "i/o timeout"); discarded <= failed {
+		c.hideFrom(failed)
 	}
 
 	// A read may get bytes that had arrived before its deadline or the client's departure, and the script then takes another course.

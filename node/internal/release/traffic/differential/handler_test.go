@@ -89,7 +89,7 @@ func (a *actor) run(script []step) {
 
 	for _, st := range script {
 		if a.patient {
-			a.sleepUntil(a.now().Truncate(slot) + slot/5)
+			a.sleepUntil(max(a.now().Truncate(slot)+slot/5, a.now()+slot/100)) // the previous step may have asked for the body
 		}
 
 		if a.conn != nil {
