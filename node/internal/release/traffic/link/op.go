@@ -48,6 +48,7 @@ const (
 	opBodyDeadline // timeout that ends with the request's body
 	opPeerTimeout  // duration for which the client may accept no data
 	opClosed       // the handler has closed the hijacked connection
+	opOvertakes    // follows opWriteDeadline: the number of those that were sent before it, not as signals
 )
 
 const opHeaderSize = 5

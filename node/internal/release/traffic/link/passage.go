@@ -45,6 +45,8 @@ type passage struct {
 	bodyRead     bool       // the pump has reached the end of the body
 	readDeadline time.Time  // as last set
 	bodyDeadline bool       // readDeadline is for the body only
+	deadlines    int64      // how many write deadlines have arrived in order with the writes
+	overtaken    int64      // how many of those a signal has replaced
 }
 
 // applyTimeouts replaces the timeouts of this node's server by those of the handler's.
@@ -130,7 +132,7 @@ func (p *passage) repeat(o op, arg []byte) error {
 	case opFlush:
 		p.report(p.client.Flush())
 	case opWriteDeadline:
-		_ = p.client.SetWriteDeadline(deadlineAfter(time.Duration(numberOf(arg))))
+		p.setWriteDeadline(time.Duration(numberOf(arg)))
 	case opRead:
 		p.startPump(p.pumpBody)
 	case opCloseBody:
@@ -149,6 +151,17 @@ func (p *passage) repeat(o op, arg []byte) error {
 	}
 
 	return nil
+}
+
+// setWriteDeadline applies a deadline unless a later one has arrived first, as a signal.
+func (p *passage) setWriteDeadline(timeout time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.deadlines++
+	if p.deadlines > p.overtaken {
+		_ = p.client.SetWriteDeadline(deadlineAfter(timeout))
+	}
 }
 
 func isFinal(status int, http2 bool) bool {
@@ -239,7 +252,7 @@ func (p *passage) finish() {
 
 // Signal implements [mux.Handler].
 func (p *passage) Signal(message []byte) {
-	o, arg, _, _ := cut(message)
+	o, arg, rest, _ := cut(message)
 	timeout := time.Duration(numberOf(arg))
 
 	p.mu.Lock()
@@ -254,6 +267,8 @@ func (p *passage) Signal(message []byte) {
 		hijack.DetectPeerLoss(p.r.Context(), timeout)
 	case p.interrupted.Load() || p.conn != nil:
 	case o == opWriteDeadline:
+		_, earlier, _, _ := cut(rest)
+		p.overtaken = numberOf(earlier)
 		_ = p.client.SetWriteDeadline(deadlineAfter(timeout))
 	case o == opReadDeadline, o == opBodyDeadline && !p.bodyRead:
 		p.bodyDeadline, p.readDeadline = o == opBodyDeadline, deadlineAfter(timeout)

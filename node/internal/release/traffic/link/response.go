@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
@@ -30,6 +31,8 @@ type response struct {
 	header http.Header
 	body   *body
 	out    output
+
+	deadlines atomic.Int64 // how many write deadlines were added to out
 
 	// The fields below are guarded by out.lock.
 	status    int   // 0 until the final one is written
@@ -134,6 +137,7 @@ func (w *response) commit(final bool) {
 	}
 
 	if w.out.armed { // the timer would wait for the lock, while the rest of the body is awaited
+		w.out.armed = !w.out.timer.Stop()
 		_ = w.out.send(false, nil) // the next write fails too
 	}
 
@@ -269,11 +273,12 @@ func (w *response) SetWriteDeadline(deadline time.Time) error {
 
 	select {
 	case w.out.lock <- struct{}{}:
+		w.deadlines.Add(1)
 		w.out.pending = w.out.ops().addDeadline(opWriteDeadline, deadline)
 		w.out.sendSoon()
 		w.out.lock.release()
 	default:
-		w.x.stream.Signal(newBatch().addDeadline(opWriteDeadline, deadline))
+		w.x.stream.Signal(newBatch().addDeadline(opWriteDeadline, deadline).addNumber(opOvertakes, w.deadlines.Load()))
 	}
 
 	return nil

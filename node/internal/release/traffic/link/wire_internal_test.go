@@ -36,7 +36,7 @@ func TestGolden(t *testing.T) {
 	for _, o := range []op{
 		opOffer, opRequest, opInput, opWaited, opBodyEnd, opInputEnd, opCancel, opFailed, opReconnect, opAnswer, opHeader, opWrite, opSendfile,
 		opFlush, opWriteDeadline, opRead, opCloseBody, opCloseAfter, opHijack, opCloseWrite, opAbort, opReadDeadline, opBodyDeadline,
-		opPeerTimeout, opClosed,
+		opPeerTimeout, opClosed, opOvertakes,
 	} {
 		ops = ops.add(o)
 	}
