@@ -145,7 +145,7 @@ func (c *comparison) hideRaces() {
 	c.hideClient(func(e event) bool { return e.breaks() && e.At >= c.departure() })
 
 	// An HTTP/1 server may discard a part of a long body, and let the handler read on, unless the discard fails first.
-	mayFail := c.Leave != 0 || c.Timeouts.Read != 0 || c.has(readDeadline)
+	mayFail := c.Leave != 0 || len(c.direct.Socket) > 0
 	long := !c.Protocol.isHTTP2() && c.Chunked && c.length() > maxDiscard
 
 	if (long && mayFail) || slices.ContainsFunc(c.direct.Handler, about(topicCorrupt)) {

@@ -138,15 +138,11 @@ func hideLateFailures(c *comparison) {
 	failed := firstFailure(c.direct.Handler)
 
 	if c.Timeouts.Write != 0 || c.has(writeDeadline) {
-		failed = min(failed, firstFailure(c.got.Handler))
+		failed = min(failed, firstFailure(c.got.Handler), firstFailure(c.direct.Socket))
 
 		if c.has(hijack) { // which lifts the deadline, also after a failure
 			failed = min(failed, firstEvent(c.direct.Handler, topicContext, "canceled")-tick)
 			c.hideFrom(failed)
-		}
-
-		if c.has(serveContent) { // which does not report its failure, and has then used less of the declared length
-			c.hideHandler(about(topicWrite))
 		}
 
 		if c.has(writeDeadline) && c.has(copyFrom, serveContent) && !c.Protocol.isHTTP2() { // with a new deadline, a copy bypasses the failed buffer
@@ -184,6 +180,10 @@ func hideReadAhead(c *comparison) {
 
 	if c.Protocol == http10 && c.length() > maxDiscard { // the same close ends a response without a length
 		c.hideClient(about(topicEnd))
+
+		if c.Open { // the rest may never leave the server's buffer, in which the Connection field takes room
+			c.hideClient(about(topicBytes))
+		}
 	}
 
 	if c.has(abort, crash) { // what the server has buffered is sent at that close
@@ -208,19 +208,14 @@ func hideReadAhead(c *comparison) {
 		c.hideFrom(canceled)
 	}
 
-	// A deadline does not cancel the request when the server discards a body that had arrived before it.
-	discarded := firstEvent(c.direct.Handler, topicContext, "canceled")
-	if timed && discarded < min(canceled, firstEvent(c.direct.Handler, topicRead, " trailer ")) {
-		c.hideHandler(func(e event) bool { return e.Topic == topicContext && e.At >= discarded })
-	}
-
-	// If the discard has missed the deadline, a new deadline does not revive the body.
-	if failed := firstEvent(c.got.Handler, topicRead, "i/o timeout"); discarded <= failed {
-		c.hideFrom(failed)
-	}
-
 	// A read may get bytes that had arrived before its deadline or the client's departure, and the script then takes another course.
-	c.hideFrom(min(firstEvent(c.direct.Handler, topicRead, "i/o timeout"), c.departure()))
+	// So may the server, when it discards the body.
+	missed := firstEvent(c.direct.Socket, topicRead, "")
+	if firstEvent(c.direct.Handler, topicRead, " trailer ") < missed { // the handler has had the whole body
+		missed = never
+	}
+
+	c.hideFrom(min(missed, firstEvent(c.direct.Handler, topicRead, "i/o timeout"), c.departure()))
 }
 
 var connectionField = regexp.MustCompile(`"Connection":\["[^"]*"\] ?`)

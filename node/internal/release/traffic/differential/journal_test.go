@@ -82,5 +82,6 @@ func (j *journal) all() []event {
 type outcome struct {
 	Client  []event
 	Handler []event
-	Runs    int // how often the handler ran; Handler has the events of the first run
+	Socket  []event // the failures on the server's socket, which are not compared
+	Runs    int     // how often the handler ran; Handler has the events of the first run
 }

@@ -6,8 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -62,6 +60,7 @@ type site struct {
 	t       *testing.T
 	network *memnet.Network
 	handler *journal
+	socket  *journal
 	runs    atomic.Int64
 }
 
@@ -71,7 +70,7 @@ func run(t *testing.T, s *scenario, w way) (o outcome) {
 
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		st := &site{scenario: s, t: t, network: memnet.New(), handler: &journal{began: time.Now()}}
+		st := &site{scenario: s, t: t, network: memnet.New(), handler: &journal{began: time.Now()}, socket: &journal{began: time.Now()}}
 		c := &client{journal: &journal{began: time.Now()}, scenario: s}
 
 		c.conn = st.start(ctx, w)
@@ -84,7 +83,7 @@ func run(t *testing.T, s *scenario, w way) (o outcome) {
 
 		// What follows the client's departure at the end is not part of the scenario.
 		counts := func(e event) bool { return e.At < middleOf(lastTick) || e.Topic == topicReuse }
-		o = outcome{Client: keep(c.all(), counts), Handler: keep(st.handler.all(), counts), Runs: int(st.runs.Load())}
+		o = outcome{Client: keep(c.all(), counts), Handler: keep(st.handler.all(), counts), Socket: st.socket.all(), Runs: int(st.runs.Load())}
 
 		c.conn.Close()
 		time.Sleep(time.Minute)
@@ -244,48 +243,7 @@ func (s *site) connect() (near, far net.Conn) {
 		fleettest.Must(s.t, err)
 	}
 
-	return socket{ends[0][0], ends[1][0]}, socket{ends[1][1], ends[0][1]}
-}
-
-// A socket has one simulated connection for each direction, to add the methods of a [net.TCPConn] that net/http looks for.
-type socket struct {
-	net.Conn
-
-	out net.Conn
-}
-
-func (s socket) Write(p []byte) (int, error) { return s.out.Write(p) }
-
-func (s socket) ReadFrom(r io.Reader) (int64, error) { return io.Copy(s.out, r) }
-
-func (s socket) CloseWrite() error { return s.out.Close() }
-
-func (s socket) Close() error { return errors.Join(s.Conn.Close(), s.out.Close()) }
-
-func (s socket) SetWriteDeadline(t time.Time) error {
-	s.out.SetWriteDeadline(t) // fails after CloseWrite
-
-	return nil
-}
-
-func (s socket) SetDeadline(t time.Time) error {
-	return errors.Join(s.SetReadDeadline(t), s.SetWriteDeadline(t))
-}
-
-// A recordConn writes nothing after a failed write. A TLS client would answer the next record with an alert, and for that wait
-// on a mutex that its writer holds, which stops the simulated clock.
-type recordConn struct {
-	net.Conn
-
-	failure error // guarded by the mutex of the tls.Conn
-}
-
-func (c *recordConn) Write(p []byte) (n int, err error) {
-	if c.failure == nil {
-		n, c.failure = c.Conn.Write(p)
-	}
-
-	return n, c.failure
+	return socket{ends[0][0], ends[1][0]}, socket{&watchedConn{Conn: ends[1][1], failures: s.socket}, &watchedConn{Conn: ends[0][1], failures: s.socket}}
 }
 
 // A listener yields one connection.
