@@ -112,6 +112,8 @@ type Driver struct {
 	served   map[*stream]served // incoming streams, and the outgoing streams of pairings
 	lastID   segue.SessionID
 	running  context.Context
+	early    []func(context.Context) // spawned before Run
+	closing  bool                    // Run takes no more goroutines
 	group    sync.WaitGroup
 }
 
@@ -211,12 +213,18 @@ func (d *Driver) Run(ctx context.Context) error {
 
 	d.mu.Lock()
 	d.running = ctx
+
+	for _, f := range d.early {
+		d.group.Go(func() { f(ctx) })
+	}
+
+	d.early = nil
 	d.mu.Unlock()
 
 	d.plan(ctx)
 
 	d.mu.Lock()
-	d.running = nil
+	d.closing = true
 	d.mu.Unlock()
 
 	d.group.Wait()
@@ -225,17 +233,20 @@ func (d *Driver) Run(ctx context.Context) error {
 	return nil
 }
 
-// spawn starts f in a goroutine for which Run waits. It reports false if Run is not running.
+// spawn starts f in a goroutine for which Run waits. A node takes calls just before Run begins, so f may start only then.
+// It reports false if Run is ending.
 func (d *Driver) spawn(f func(ctx context.Context)) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if d.running == nil {
+	switch ctx := d.running; {
+	case d.closing:
 		return false
+	case ctx == nil:
+		d.early = append(d.early, f)
+	default:
+		d.group.Go(func() { f(ctx) })
 	}
-
-	ctx := d.running
-	d.group.Go(func() { f(ctx) })
 
 	return true
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // slowArbiter delays the recording of a loss until it is released, and signals each attempt to open a session.
@@ -61,12 +60,6 @@ func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
 	done := make(chan error, 1)
 
 	go func() { done <- d.Run(ctx) }()
-
-	for !d.spawn(func(context.Context) {}) { // waits for the driver to start
-		if !clock.Pause(ctx, time.Millisecond) {
-			t.Fatal("the driver does not run")
-		}
-	}
 
 	s := Session{ID: 5, From: pairSource, To: pairTarget, Index: 2}
 	d.Applied(0, View{Index: 2, Owner: pairSource, Epoch: 1, Session: s, LastSession: 5})
