@@ -152,7 +152,7 @@ func hideLateFailures(c *comparison) {
 
 	c.hideHandler(func(e event) bool { return about(topicWrite, topicControl)(e) && e.At >= min(failed, c.departure()) })
 	c.hideHandler(func(e event) bool { return e.Topic == topicRead && e.At >= failed })
-	c.hideClient(func(e event) bool { return e.breaks() && e.At >= min(failed, c.departure()) })
+	c.hideClient(func(e event) bool { return e.breaks() && e.At >= failed })
 }
 
 // firstFailure returns the time of the first write whose error comes from the connection.

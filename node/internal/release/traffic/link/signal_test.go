@@ -26,7 +26,7 @@ func (plainHost) Context(string) context.Context { return context.Background() }
 
 func (plainHost) Server() *http.Server { return new(http.Server) }
 
-// A slowConn takes a second for each write, so that a handler runs before a signal that follows its request.
+// A slowConn takes a simulated second for each write, so that a handler runs before a signal that follows its request.
 type slowConn struct{ net.Conn }
 
 func (c slowConn) Write(p []byte) (int, error) {
@@ -45,7 +45,7 @@ func pass(ctx context.Context, t *testing.T, w http.ResponseWriter, handler http
 	go link.Serve(ctx, far, budget, plainHost{handler: handler})
 
 	sender := link.NewSender(slowConn{near}, budget)
-	defer time.Sleep(time.Minute) // for the last write
+	defer time.Sleep(time.Minute) // in simulated time, so that the last write ends before the bubble does
 	defer sender.Close()
 
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody)
@@ -67,7 +67,7 @@ func TestCanceledRequestStartsCanceled(t *testing.T) {
 	})
 }
 
-// A slowClient takes a minute for each flush, and records its write deadline.
+// A slowClient takes a simulated minute for each flush, so that later ops wait behind it. It records its write deadline.
 type slowClient struct {
 	http.ResponseWriter
 
