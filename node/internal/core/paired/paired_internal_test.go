@@ -39,6 +39,23 @@ func TestErrorRatesHoldUnderRepeatedLooks(t *testing.T) {
 	}
 }
 
+func TestExactTest(t *testing.T) {
+	t.Parallel()
+
+	for _, tt := range []struct{ inA, a, inB, b, want float64 }{
+		{4, 4, 0, 4, 1.0 / 70},
+		{3, 4, 1, 4, 17.0 / 70},
+		{1, 1, 0, 30, 1.0 / 31},
+		{10, 10, 0, 40, 1.0 / 10_272_278_170},
+		{5, 5, 0, 0, 1},
+	} {
+		got := chance(proportion{tt.inA / tt.a, tt.a}, proportion{tt.inB / max(tt.b, 1), tt.b})
+		if !cmp.Equal(got, tt.want, cmpopts.EquateApprox(1e-9, 0)) {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
+
 // hundred returns 100 runs, of which some fail, some are rejected and the others take a time.
 func hundred(failures, rejections float64, took time.Duration) Counts {
 	c := Counts{100, failures, rejections}

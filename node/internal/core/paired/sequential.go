@@ -9,6 +9,9 @@ const (
 	errorAtLimit = 0.05
 )
 
+// smallSample is the number of runs below which the likelihood ratio may overstate the evidence, so that an exact test must agree.
+const smallSample = 100
+
 // A proportion is the share of n runs that had some outcome.
 type proportion struct{ share, n float64 }
 
@@ -42,7 +45,39 @@ func evidence(a, b proportion, limit float64) float64 {
 func strength(a, b proportion, allowance, limit float64) float64 {
 	growth := math.Log1p(min(a.n, b.n)) / 2
 
-	return min(evidence(a, b, allowance)/(growth-math.Log(errorIfEqual)), evidence(a, b, allowance+limit)/(growth-math.Log(errorAtLimit)))
+	worse := evidence(a, b, allowance)
+	if worse > 0 && min(a.n, b.n) < smallSample {
+		worse = min(worse, -math.Log(chance(a, b)))
+	}
+
+	return min(worse/(growth-math.Log(errorIfEqual)), evidence(a, b, allowance+limit)/(growth-math.Log(errorAtLimit)))
+}
+
+// chance returns the probability that a has at least its number of events if its true share equals that of b. This is the
+// one-sided form of Fisher's exact test. The gamma function extends it to the fractional counts of weighted samples.
+func chance(a, b proportion) float64 {
+	if a.n <= 0 || b.n <= 0 || a.share <= b.share {
+		return 1
+	}
+
+	inA, inB := a.share*a.n, b.share*b.n
+	term := math.Exp(logChoose(a.n, inA) + logChoose(b.n, inB) - logChoose(a.n+b.n, inA+inB))
+	sum := term
+
+	for ; inA < a.n && inB > 0 && term > sum*1e-9; inA, inB = inA+1, inB-1 {
+		term *= (a.n - inA) * inB / ((inA + 1) * (b.n - inB + 1))
+		sum += term
+	}
+
+	return min(sum, 1)
+}
+
+func logChoose(n, k float64) float64 {
+	all, _ := math.Lgamma(n + 1)
+	chosen, _ := math.Lgamma(k + 1)
+	rest, _ := math.Lgamma(n - k + 1)
+
+	return all - chosen - rest
 }
 
 func (p proportion) slope(truth float64) float64 {
