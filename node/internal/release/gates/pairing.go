@@ -56,6 +56,7 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 	p.unsupported = errors.Is(err, segue.ErrUnsupported)
 
 	increase := map[string]paired.Reading{ro.From: {}, ro.To: {}}
+	history := paired.Reading{}
 
 	for i, m := range members {
 		r := reports[i]
@@ -67,9 +68,11 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 			increase[m.Release].AddIncrease(last, r.total)
 		}
 
-		p.seed(r.history)
+		history.AddIncrease(nil, r.history)
 		p.last[m.Inc] = r.total
 	}
+
+	p.seed(history)
 
 	maps.DeleteFunc(p.last, func(inc segue.Incarnation, _ paired.Reading) bool {
 		return !slices.ContainsFunc(members, func(m member) bool { return m.Inc == inc })

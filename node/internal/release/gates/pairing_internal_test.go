@@ -73,3 +73,19 @@ func TestTotalsAreComparedBesideAnOlderSegue(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoriesOfAllOldNodesAddUp(t *testing.T) {
+	t.Parallel()
+
+	login := paired.RouteName("POST /login")
+	p := newPairing(1, func(context.Context, segue.NodeID, *RunsRequest) (*RunsResponse, error) {
+		return &RunsResponse{Handlers: []packedRuns{{Name: login, Shards: paired.Shards{{10}}.Pack()}}}, nil
+	})
+	p.sample(t.Context(), &ownership.Rollout{From: "old", To: "new"}, []member{
+		{Member: ownership.Member{Inc: 1, Release: "old"}}, {Member: ownership.Member{Inc: 2, Release: "old"}},
+	})
+
+	if got := p.baseline(1)[login].Shards.Total().Runs(); got != 20 {
+		t.Errorf("the baseline has %v requests, want 20", got)
+	}
+}
