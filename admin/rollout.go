@@ -137,6 +137,10 @@ type Ledger struct {
 
 	// Answers compares how the two releases handled the same messages. It is set if the rollout had [GateAnswers].
 	Answers *Answers `json:"answers,omitempty"`
+
+	// Regressions lists the entry points for which the errors gate rolled the release back. It is empty after a panic or a
+	// hung turn, which cannot be accepted.
+	Regressions []Regression `json:"regressions,omitempty"`
 }
 
 // Held identifies a shard or process that could not move.
