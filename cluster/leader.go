@@ -301,11 +301,13 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 
 	now := w.c.phase.now(w.c.cfg.Clock(), w.c.cfg.Time.Now())
 
-	if cmds := rollout.Judge(t, w.c.cfg.Judgement(), now); len(cmds) > 0 {
+	judgement := w.c.cfg.Judgement()
+
+	if cmds := rollout.Judge(t, judgement, now); len(cmds) > 0 {
 		return cmds
 	}
 
-	if cmds := w.deferUnmirroring(t, rollout.Step(t, now)); len(cmds) > 0 || w.c.gathering(t) {
+	if cmds := w.deferUnmirroring(t, rollout.Step(extendBake(t, &judgement), now)); len(cmds) > 0 || w.c.gathering(t) {
 		return cmds
 	}
 

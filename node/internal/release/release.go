@@ -73,7 +73,7 @@ type Subsystem struct {
 
 // New builds the subsystem, and registers its requests and loops with c.
 func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
-	s := &Subsystem{Routes: &routestats.Stats{IsSecondTry: link.IsSecondTry}, checksAnswers: cfg.ChecksAnswers}
+	s := &Subsystem{Routes: &routestats.Stats{IsSecondTry: link.IsSecondTry, ClientOf: traffic.ClientOf}, checksAnswers: cfg.ChecksAnswers}
 
 	s.Passed = &traffic.Receiver{Enabled: cfg.TakesTraffic, Accepted: func() error { return accepted(c) }}
 	s.Passed.Budget.Bytes = func() int { return traffic.BudgetUnder(c.Memory.Limit()) }
@@ -238,6 +238,7 @@ func newGates(cfg *Config, routes *routestats.Stats, c *core.Subsystem, p *proce
 	}})
 
 	evaluator := &gates.Evaluator{
+		Release:         c.Name.Release,
 		Cluster:         c.Cluster,
 		Peers:           c.Peers,
 		Log:             c.Log,
@@ -245,7 +246,7 @@ func newGates(cfg *Config, routes *routestats.Stats, c *core.Subsystem, p *proce
 		CredentialsFile: cfg.GateCredentialsFile,
 		Turns:           func() gate.Turns { return p.Stats.WithHangs(c.Metrics.Turns.Sum()) },
 		Counters:        p.Stats.ShardCounters,
-		Routes:          routes.Counters,
+		Routes:          routes,
 		Meter:           meter,
 	}
 

@@ -121,7 +121,7 @@ func TestDashboard(t *testing.T) {
 	shows(ctx, t, "tbody", "1: 1.0.0 → 1.0.1")
 	inspect(ctx, t, "rollouts", 1180)
 	follow(ctx, t, "?rollout=1")
-	shows(ctx, t, "#gates", "turns failed on the new release")
+	shows(ctx, t, "#gates", "none succeeds less often")
 
 	_, err = chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}},

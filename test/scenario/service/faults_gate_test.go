@@ -91,7 +91,7 @@ func TestGatesLetAFixSkipTheStageTime(t *testing.T) {
 			}
 
 			if rare := ro.Measurements.NotJudged; !slices.Contains(rare, "c.get") || slices.Contains(rare, "c.bid") ||
-				!strings.Contains(ro.Opinions[0].Why, "too few runs to judge "+rare[0]) {
+				!strings.Contains(ro.Opinions[0].Why, "errors: judged 1 of ") {
 				t.Errorf("not judged: %q, with the results %v", rare, ro.Opinions)
 			}
 		})

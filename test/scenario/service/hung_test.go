@@ -131,8 +131,12 @@ func TestGateAndStatusNoticeHangs(t *testing.T) {
 		ro, err = s.Admin().Rollout(t.Context(), ro.Revision)
 		must(t, err)
 
-		if ro.Phase != admin.RolledBack || !strings.Contains(ro.Message, "c.write failed in 32 of 32 runs") {
+		if ro.Phase != admin.RolledBack || !strings.Contains(ro.Message, "c.write had 32 hung turns") {
 			t.Fatalf("the rollout is %s: %s", ro.Phase, ro.Message)
+		}
+
+		if e := ro.Measurements.EntryPoints[0]; e.Status != admin.EntryHung || e.New != (admin.RouteStats{Requests: 32, Failed: 32}) {
+			t.Errorf("the first entry point is %+v, want 32 failures in 32 runs", e)
 		}
 
 		s.awaitStatus(func(st *admin.Status) bool { return st.Health == admin.Healthy })

@@ -106,7 +106,7 @@ func TestGatesCompareTheSameShards(t *testing.T) {
 		"a handler is missing":       {fine, nil, "errors: c.bid rejected"},
 		"all keys slow down":         {fine, crawls, "latency: c.bid took over"},
 		"only the hot key slows":     {fine, onHotKey(crawls), "latency: c.bid took over"},
-		"the hot key is poisoned":    {fine, onHotKey(func(string) error { panic("a bug") }), "c.bid failed in"},
+		"the hot key is poisoned":    {fine, onHotKey(func(string) error { panic("a bug") }), "on the new release, and none on the old"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

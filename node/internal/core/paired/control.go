@@ -19,12 +19,12 @@ const (
 	// A disturbance may hit the moved shards harder than the control, by this fraction.
 	unevenOutage = 0.25
 
-	// A latency regression must show in each of this many parts of the timeline. Otherwise a single stall, which
-	// delays all runs in flight, could fail a release.
+	// A latency regression, or rejections without a control, must show in each of this many parts of the timeline. Otherwise
+	// a single stall, or a moment at which many sessions expire, could fail a release.
 	slowParts = 5
 )
 
-// A sample holds the counts of some runs of a handler, and the counts expected from the baselines of their shards.
+// A sample holds the counts of some runs, and the counts expected from the baselines of their shards.
 // A shard's baseline is its earlier runs on the old release.
 type sample struct{ actual, expected Counts }
 
@@ -32,9 +32,9 @@ func (s *sample) add(o sample) {
 	s.actual, s.expected = s.actual.plus(o.actual, 1), s.expected.plus(o.expected, 1)
 }
 
-// rise returns the actual share of the count at index next minus the expected share of the count at index former.
+// rise returns the actual share of the runs that next selects minus the expected share of those that former selects.
 // It returns 0 unless that difference is significantly above limit.
-func (s *sample) rise(next, former int, limit float64) float64 {
+func (s *sample) rise(next, former selection, limit float64) float64 {
 	seen, bound := proportion{s.actual.share(next), s.actual.Runs()}, s.expected.share(former)+limit
 	if seen.share <= bound || seen.divergence(bound) < disturbanceEvidence {
 		return 0
@@ -48,8 +48,8 @@ func (s *sample) rise(next, former int, limit float64) float64 {
 func (s *sample) slowdown() int {
 	most := 0
 
-	for i := slower; i < len(s.actual); i++ {
-		for former := i; former >= slower && s.rise(i, former, trafficDisturbance) > 0; former-- {
+	for i := range len(s.actual) - slower {
+		for former := i; former >= 0 && s.rise(over(i), over(former), trafficDisturbance) > 0; former-- {
 			most = max(most, i-former+edgesPerDoubling)
 		}
 	}
@@ -78,7 +78,7 @@ func (t timeline) sum() (all sample) {
 
 // A disturbance is a change on shards that did not move, such as the failure of a dependency.
 type disturbance struct {
-	failed, rejected float64 // increases in the shares of failed and rejected runs
+	failed, rejected float64 // increases in the shares of failed runs, and of all unsuccessful ones
 	slowdown         int     // in buckets of the latency histogram
 }
 
@@ -98,18 +98,18 @@ func (t timeline) sparse() bool {
 
 // disturbance returns the worst change in the present state of the control. It tries ever longer spans,
 // because an outage may have begun in the last sample.
-func (t timeline) disturbance() (d disturbance) {
-	var span sample
+func (t timeline) disturbance(unsuccessful selection) (d disturbance) {
+	var latest sample
 
 	for i, s := range slices.Backward(t) {
-		span.add(s)
+		latest.add(s)
 		d = d.orWorse(disturbance{
-			failed:   span.rise(failed, failed, failureDisturbance),
-			rejected: span.rise(rejected, rejected, trafficDisturbance),
-			slowdown: span.slowdown(),
+			failed:   latest.rise(failures, failures, failureDisturbance),
+			rejected: latest.rise(unsuccessful, unsuccessful, trafficDisturbance),
+			slowdown: latest.slowdown(),
 		})
 
-		if len(t)-i >= presentSamples && span.actual.Runs() >= presentRuns {
+		if len(t)-i >= presentSamples && latest.actual.Runs() >= presentRuns {
 			break
 		}
 	}
@@ -171,10 +171,10 @@ func (c *concurrent) calm(m measure) bool {
 	return c.control.sum.share(m.former) <= c.expectedControl.sum.share(m.former)+m.limit
 }
 
-// worse reports whether the new release is worse than the control, by more than their baselines differ.
-func (c *concurrent) worse(m measure) bool {
+// strength returns the evidence that the new release is worse than the control, by more than their baselines differ.
+func (c *concurrent) strength(m measure) float64 {
 	m.allowance += unevenOutage * max(c.control.sum.share(m.former)-c.expectedControl.sum.share(m.former), 0)
 	m.allowance += max(c.expectedNext.sum.share(m.former)-c.expectedControl.sum.share(m.former), 0)
 
-	return m.strength(&c.next, &c.control) >= 1
+	return m.strength(&c.next, &c.control)
 }

@@ -12,6 +12,9 @@ import (
 // MaxShards is the number of shards that a [Counter] can hold.
 const MaxShards = 4096
 
+// ClientGroups is the number of groups into which clients are hashed. The clients of a group change their release together.
+const ClientGroups = 100
+
 const (
 	pageShards  = 64
 	usualShards = 256 // an initial capacity
@@ -24,23 +27,28 @@ const (
 	generationRuns = 5000
 )
 
-// A Counter counts the runs of one handler on one node, by shard. It is safe for concurrent use.
+// A Counter counts the runs of one entry point on one node, by shard. It is safe for concurrent use.
 // A quick, successful run writes only to memory of its own processor.
 type Counter struct {
 	succeeded          *percpu.Values[byShard[atomic.Uint64]]
 	details            byShard[atomic.Pointer[details]]
+	clients            atomic.Pointer[[ClientGroups]tally] // nil for a handler
+	lasting            atomic.Bool
 	failure, rejection atomic.Pointer[string]
 	panics, hangs      atomic.Uint64
 	panicText          atomic.Pointer[string]
 
 	mu                sync.Mutex    // guards the fields below
-	previous, current Shards        // the readings at the start of the last two generations
+	previous, current Runs          // the readings at the start of the last two generations
 	age               time.Duration // time since the current generation's runs were last checked
 }
 
+// A tally counts runs by outcome.
+type tally [outcomes]atomic.Uint64
+
 type details struct {
-	failed, rejected atomic.Uint64
-	took             [edges]atomic.Uint64 // latency histogram: runs by the highest bucket boundary that they exceeded
+	ended tally                // without the successes
+	took  [edges]atomic.Uint64 // latency histogram: runs by the highest bucket boundary that they exceeded
 }
 
 // NewCounter returns a counter without runs.
@@ -50,15 +58,34 @@ func NewCounter() *Counter { return &Counter{succeeded: percpu.New[byShard[atomi
 func (c *Counter) Succeed(shard segue.ShardID) { c.succeeded.Mine().of(shard).Add(1) }
 
 // Fail counts a run that panicked, hung, or returned an error that its kind does not declare with node.Errors.
-func (c *Counter) Fail(shard segue.ShardID, text *string) {
-	c.failure.Store(text)
-	allocated(c.details.of(shard)).failed.Add(1)
-}
+func (c *Counter) Fail(shard segue.ShardID, text *string) { c.count(shard, Failed, text) }
 
 // Reject counts a run that returned an error that its kind declares, or whose message was unknown or invalid.
-func (c *Counter) Reject(shard segue.ShardID, text *string) {
-	c.rejection.Store(text)
-	allocated(c.details.of(shard)).rejected.Add(1)
+func (c *Counter) Reject(shard segue.ShardID, text *string) { c.count(shard, Rejected, text) }
+
+// Request counts a client's request in the group of its path or key. The text, if any, describes a failure or rejection.
+func (c *Counter) Request(group segue.ShardID, client uint64, o Outcome, text *string) {
+	allocated(&c.clients)[client%ClientGroups][o].Add(1)
+	c.count(group, o, text)
+}
+
+// Lasts notes that the entry point keeps connections open, which a rollout makes their clients open again.
+func (c *Counter) Lasts() { c.lasting.Store(true) }
+
+func (c *Counter) count(shard segue.ShardID, o Outcome, text *string) {
+	switch {
+	case o == Succeeded:
+		c.Succeed(shard)
+
+		return
+	case text == nil:
+	case o == Failed:
+		c.failure.Store(text)
+	default:
+		c.rejection.Store(text)
+	}
+
+	allocated(c.details.of(shard)).ended[o].Add(1)
 }
 
 // Took records the duration of a run that was counted as successful, or that hangs.
@@ -97,7 +124,16 @@ func (c *Counter) Read() Runs {
 		})
 	}
 
-	return Runs{Shards: s, Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults()}
+	r := Runs{Shards: s, Lasting: c.lasting.Load(), Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults()}
+
+	if groups := c.clients.Load(); groups != nil {
+		r.Clients = make(Shards, ClientGroups)
+		for i := range groups {
+			r.Clients[i] = groups[i].addTo(nil)
+		}
+	}
+
+	return r
 }
 
 // Recent returns the runs of the current and the previous generation, and all faults.
@@ -105,7 +141,9 @@ func (c *Counter) Recent() Runs {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	return Runs{Shards: c.Read().Shards.Since(c.previous), Faults: c.faults()}
+	r := c.Read()
+
+	return Runs{Shards: r.Shards.Since(c.previous.Shards), Clients: r.Clients.Since(c.previous.Clients), Lasting: r.Lasting, Faults: r.Faults}
 }
 
 // Age tells the counter how much time has passed since the last call.
@@ -120,9 +158,25 @@ func (c *Counter) Age(elapsed time.Duration) {
 
 	c.age = 0
 
-	if now := c.Read().Shards; now.Total().Runs()-c.current.Total().Runs() >= generationRuns {
+	if now := c.Read(); now.Shards.Total().Runs()-c.current.Shards.Total().Runs() >= generationRuns {
 		c.previous, c.current = c.current, now
 	}
+}
+
+// addTo adds the runs to c, which it extends only as far as needed.
+func (t *tally) addTo(c Counts) Counts {
+	for o := outcomes - 1; o >= 0; o-- {
+		if n := float64(t[o].Load()); n > 0 {
+			c = extend(c, o+1)
+			c[runs] += n
+
+			if o != runs {
+				c[o] += n
+			}
+		}
+	}
+
+	return c
 }
 
 func (d *details) read() Counts {
@@ -131,9 +185,7 @@ func (d *details) read() Counts {
 		used--
 	}
 
-	c := make(Counts, slower+used)
-	c[failed], c[rejected] = float64(d.failed.Load()), float64(d.rejected.Load())
-	c[runs] = c[failed] + c[rejected]
+	c := d.ended.addTo(make(Counts, slower+used))
 
 	for i := used - 1; i >= 0; i-- {
 		c[slower+i] = c.at(slower+i+1) + float64(d.took[i].Load())

@@ -8,10 +8,8 @@ import (
 
 // Indexes of [Counts]. They and the histogram's edges, defined below, are part of the wire format.
 const (
-	runs     = iota
-	failed   // runs that panicked, hung, or returned an error that their kind does not declare
-	rejected // runs that returned a declared error, or whose message was unknown or invalid
-	slower   // slower+i counts the successful or hung runs that took longer than edge i
+	runs   = 0        // followed by the count of each other [Outcome]
+	slower = outcomes // slower+i counts the timed or hung runs that took longer than edge i
 )
 
 // Edges are the bucket boundaries of the latency histogram. The latency gate detects a doubling when runs that
@@ -32,7 +30,7 @@ func lastEdgeBelow(d time.Duration) int {
 	return min(int(math.Ceil(edgesPerDoubling*math.Log2(float64(d)/float64(firstEdge)))), edges) - 1
 }
 
-// Counts describes some runs of a handler. Trailing zeros may be omitted, and weighted sums have fractions.
+// Counts describes some runs of an entry point. Trailing zeros may be omitted, and weighted sums have fractions.
 type Counts []float64
 
 // Runs returns the number of runs.
@@ -46,13 +44,36 @@ func (c Counts) at(i int) float64 {
 	return c[i]
 }
 
-// share returns a count as a fraction of the runs, or 0 without runs.
-func (c Counts) share(i int) float64 {
+// count returns the sum of the selected counts.
+func (c Counts) count(s selection) (sum float64) {
+	for ; s != 0; s &= s - 1 {
+		sum += c.at(s.first())
+	}
+
+	return sum
+}
+
+// without returns the number of runs that are not selected.
+func (c Counts) without(s selection) float64 { return max(c.Runs()-c.count(s), 0) }
+
+// share returns the selected runs as a fraction of all, or 0 without runs.
+func (c Counts) share(s selection) float64 {
 	if c.Runs() <= 0 {
 		return 0
 	}
 
-	return min(c.at(i)/c[runs], 1)
+	return min(c.count(s)/c[runs], 1)
+}
+
+// outcomes selects the outcomes that any of the runs had.
+func (c Counts) outcomes() (s selection) {
+	for o := Failed; o < outcomes; o++ {
+		if c.count(only(o)) > 0 {
+			s |= only(o)
+		}
+	}
+
+	return s
 }
 
 // plus adds a multiple of o. Like append, it reuses the memory of c.
@@ -73,7 +94,7 @@ func extend[S ~[]E, E any](s S, length int) S {
 	return append(s, make(S, length-len(s))...)
 }
 
-// Shards holds the runs of one handler, indexed by shard.
+// Shards holds the runs of one entry point, indexed by shard, or by group of paths or of clients.
 type Shards []Counts
 
 func (s Shards) at(shard int) Counts {
@@ -121,15 +142,15 @@ func (s Shards) Total() (sum Counts) {
 	return sum
 }
 
-// Runs holds the runs of one handler, and the text of its latest failure and rejection.
+// Runs holds the runs of one entry point, and the text of its latest failure and rejection.
 type Runs struct {
-	Shards             Shards
+	Shards, Clients    Shards // Clients has no durations
+	Lasting            bool   // see [Counter.Lasts]
 	Failure, Rejection string
 	Faults             Faults
 }
 
-// A Reading holds the runs of handlers by name. A kind's node.Loader and node.OnActivate functions count as
-// handlers, and so do HTTP routes; see [RouteName].
+// A Reading holds the runs of entry points by name; see [Class.Name].
 type Reading map[string]Runs
 
 // AddIncrease adds a node's runs between two of its readings.
@@ -138,15 +159,17 @@ func (r Reading) AddIncrease(earlier, later Reading) {
 		sum, increase := r[name], now.Shards.Since(earlier[name].Shards)
 		total := increase.Total()
 
-		if total.at(failed) > 0 {
+		if total.count(failures) > 0 {
 			sum.Failure = now.Failure
 		}
 
-		if total.at(rejected) > 0 {
+		if total.count(rejections) > 0 {
 			sum.Rejection = now.Rejection
 		}
 
 		sum.Shards = increase.Plus(sum.Shards)
+		sum.Clients = now.Clients.Since(earlier[name].Clients).Plus(sum.Clients)
+		sum.Lasting = sum.Lasting || now.Lasting
 		sum.Faults = sum.Faults.plus(now.Faults.since(earlier[name].Faults))
 		r[name] = sum
 	}

@@ -3,6 +3,7 @@ package paired
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 )
 
 var errMalformed = errors.New("malformed counts of runs")
@@ -49,4 +50,39 @@ func Unpack(b []byte) (Shards, error) {
 	}
 
 	return s, nil
+}
+
+// coarseOutcomes is the number of counts that precede the histogram up to Segue 0.5.0.
+const coarseOutcomes = int(Missing)
+
+// Coarsen returns s in the layout of Segue 0.5.0. That version does not count a request for which no route exists, and takes
+// any form of response for a success.
+func (s Shards) Coarsen() Shards {
+	coarse := make(Shards, len(s))
+
+	for shard, c := range s {
+		if len(c) <= coarseOutcomes {
+			coarse[shard] = c
+
+			continue
+		}
+
+		coarse[shard] = slices.Concat(c[:coarseOutcomes], c[min(slower, len(c)):])
+		coarse[shard][runs] -= c.count(only(Missing) | leftovers)
+	}
+
+	return coarse
+}
+
+// Refine returns counts of Segue 0.5.0 in the present layout.
+func (s Shards) Refine() Shards {
+	fine := slices.Clone(s)
+
+	for shard, c := range s {
+		if len(c) > coarseOutcomes {
+			fine[shard] = slices.Concat(c[:coarseOutcomes], make(Counts, slower-coarseOutcomes), c[coarseOutcomes:])
+		}
+	}
+
+	return fine
 }

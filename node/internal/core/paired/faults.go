@@ -50,25 +50,31 @@ func (c *Counter) faults() Faults {
 	return Faults{Known: true, Panics: c.panics.Load(), Hangs: c.hangs.Load(), Panic: *allocated(&c.panicText)}
 }
 
-// newFault looks for a handler that panics or hangs only on the new release.
-func (c *Comparison) newFault() (status Status, why string) {
-	for _, name := range c.names {
-		switch h := c.handlers[name]; {
-		case h.oldFailed && !h.oldFaults.Known: // any of those failures may have been a fault
-		case h.faults.Panics > 0 && h.oldFaults.Panics == 0:
-			status = Proven
-			if c.alone {
-				status = Final
-			}
-
-			return status, fmt.Sprintf("%s had %s on the new release, and none on the old: %q",
-				display(name), phrase.Plural(h.faults.Panics, "panic", "panics"), h.faults.Panic)
-		case h.faults.Hangs > 0 && h.oldFaults.Hangs == 0 && !c.controlHung && h.pooled.at(slower+lastEdgeBelow(nearlyHung)) == 0:
-			status = Proven
-			why = fmt.Sprintf("%s had %s on the new release, and none on the old",
-				display(name), phrase.Plural(h.faults.Hangs, "hung turn", "hung turns"))
+// newFault looks for panics and hung turns that an entry point has only on the new release.
+func (c *Comparison) newFault(e *entry) Finding {
+	switch {
+	case e.byKey.occurred.has(Failed) && !e.oldFaults.Known: // any of those failures may have been a fault
+	case e.faults.Panics > 0 && !c.panickedBefore(e):
+		f := Finding{Status: Proven, Cause: Panics, Why: fmt.Sprintf("%s had %s on the new release, and none on the old: %q",
+			Display(e.name), phrase.Plural(e.faults.Panics, "panic", "panics"), e.faults.Panic)}
+		if c.stage.Alone {
+			f.Status = Final
 		}
+
+		return f
+	case e.faults.Hangs > 0 && e.oldFaults.Hangs == 0 && !c.controlHung && e.byKey.pooled.count(over(lastEdgeBelow(nearlyHung))) == 0:
+		return Finding{Status: Proven, Cause: Hangs, Why: fmt.Sprintf("%s had %s on the new release, and none on the old",
+			Display(e.name), phrase.Plural(e.faults.Hangs, "hung turn", "hung turns"))}
 	}
 
-	return status, why
+	return Finding{}
+}
+
+// panickedBefore reports whether an entry point has panicked on the old release, perhaps before it had a name.
+func (c *Comparison) panickedBefore(e *entry) bool {
+	if unnamed := c.entries[Route.Name(Unnamed)]; unnamed != nil && e.class != Handler && e.added() {
+		return unnamed.oldFaults.Panics > 0
+	}
+
+	return e.oldFaults.Panics > 0
 }

@@ -56,9 +56,11 @@ func TestExactTest(t *testing.T) {
 	}
 }
 
+func worstOf(list Findings) (status Status, why string) { return list.Worst().Status, list.Worst().Why }
+
 // hundred returns 100 runs, of which some fail, some are rejected and the others take a time.
 func hundred(failures, rejections float64, took time.Duration) Counts {
-	c := Counts{100, failures, rejections}
+	c := extend(Counts{100, failures, rejections}, slower)
 	for i := 0; edge(i) < took; i++ {
 		c = append(c, 100-failures-rejections)
 	}
@@ -116,10 +118,10 @@ func TestComparison(t *testing.T) {
 			}
 
 			for range p.samples {
-				c.Advance(Reading{"h": {Shards: Shards{p.control, p.control, p.control, p.control}}}, Reading{"h": {Shards: moved}}, p.control == nil)
+				c.Advance(Reading{"h": {Shards: Shards{p.control, p.control, p.control, p.control}}}, Reading{"h": {Shards: moved}}, Stage{Alone: p.control == nil})
 
-				errs, _ := c.Errors(0.01)
-				latency, _ := c.Latency(max(tt.factor, 2), tt.cpu)
+				errs, _ := worstOf(c.Errors(0.01, nil))
+				latency, _ := worstOf(c.Latency(max(tt.factor, 2), tt.cpu))
 				worst = max(worst, errs, latency)
 			}
 		}
@@ -139,7 +141,7 @@ func TestHandlersWithFewRuns(t *testing.T) {
 		want          Status
 	}{
 		"five failures":              {1, Counts{40}, Counts{5, 5}, Proven},
-		"four failures":              {1, Counts{40}, Counts{4, 4}, None},
+		"four failures":              {1, Counts{40}, Counts{4, 4}, Doubtful},
 		"two failures in each":       {5, Counts{40}, Counts{2, 2}, Proven},
 		"it has always failed":       {1, Counts{3, 3}, Counts{500, 500}, None},
 		"a new handler always fails": {1, nil, Counts{10, 10}, Proven},
@@ -149,10 +151,10 @@ func TestHandlersWithFewRuns(t *testing.T) {
 
 		for i := range tt.handlers {
 			c.Seed(Reading{fmt.Sprint(i): {Shards: Shards{tt.history}}})
-			c.Advance(nil, Reading{fmt.Sprint(i): {Shards: Shards{tt.next}}}, true)
+			c.Advance(nil, Reading{fmt.Sprint(i): {Shards: Shards{tt.next}}}, Stage{Alone: true})
 		}
 
-		if got, why := c.Errors(0.01); got != tt.want {
+		if got, why := worstOf(c.Errors(0.01, nil)); got != tt.want {
 			t.Errorf("%s: status %d (%s), want %d", name, got, why, tt.want)
 		}
 	}
@@ -165,15 +167,15 @@ func TestSuspectedRejectionsDoNotHideProvenFailures(t *testing.T) {
 
 	past, declining := Counts{1000}, Counts{100, 0, 30}
 	c.Seed(Reading{"old": {Shards: Shards{past, past, past, past, past, past, past, past}}})
-	c.Advance(nil, Reading{"old": {Shards: Shards{declining, declining, declining, declining}}}, false)
+	c.Advance(nil, Reading{"old": {Shards: Shards{declining, declining, declining, declining}}}, Stage{})
 
-	if got, why := c.Errors(0.01); got != Suspected {
+	if got, why := worstOf(c.Errors(0.01, nil)); got != Suspected {
 		t.Fatalf("with rejections alone: status %d (%s), want %d", got, why, Suspected)
 	}
 
-	c.Advance(nil, Reading{"new": {Shards: Shards{{10, 10}}}}, false)
+	c.Advance(nil, Reading{"new": {Shards: Shards{{10, 10}}}}, Stage{})
 
-	if got, why := c.Errors(0.01); got != Proven {
+	if got, why := worstOf(c.Errors(0.01, nil)); got != Proven {
 		t.Errorf("with a new handler that always fails: status %d (%s), want %d", got, why, Proven)
 	}
 }
@@ -188,7 +190,7 @@ func TestCounterForgetsOnlyWhatItCanReplace(t *testing.T) {
 		c.Age(time.Hour)
 		c.Age(time.Hour)
 
-		if got := c.Recent().Shards.Total().at(failed); got != want {
+		if got := c.Recent().Shards.Total().count(failures); got != want {
 			t.Errorf("generation %d has %v failures, want %v", generation, got, want)
 		}
 
@@ -208,7 +210,7 @@ func TestCountsSurvivePacking(t *testing.T) {
 	packed := c.Read().Shards.Pack()
 
 	got, err := Unpack(packed)
-	if diff := cmp.Diff(Shards{nil, {2, 0, 1, 1, 1}}, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
+	if diff := cmp.Diff(Shards{nil, {2, 0, 1, 1, 1}}.Refine(), got, cmpopts.EquateEmpty()); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 

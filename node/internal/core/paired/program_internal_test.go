@@ -36,20 +36,21 @@ func TestFaults(t *testing.T) {
 
 		leader.Seed(Reading{"k.h": {Shards: Shards{tt.baseline}, Faults: tt.old}})
 		successor.Seed(leader.Baseline())
-		successor.Advance(Reading{"k.other": {Faults: tt.elsewhere}}, Reading{"k.h": {Faults: tt.next}}, false)
+		successor.Advance(Reading{"k.other": {Faults: tt.elsewhere}}, Reading{"k.h": {Faults: tt.next}}, Stage{})
 
-		if got, why := successor.Errors(0.01); got != tt.want {
+		if got, why := worstOf(successor.Errors(0.01, nil)); got != tt.want {
 			t.Errorf("%s: status %d (%s), want %d", name, got, why, tt.want)
 		}
 	}
 }
 
+// These routes have no counts by client, like those of Segue 0.5.0.
 func TestRoutes(t *testing.T) {
 	t.Parallel()
 
 	const ms = time.Millisecond
 
-	usual, route := hundred(0, 0, ms), RouteName("GET /a")
+	usual, route := hundred(0, 0, ms), Route.Name("GET /a")
 
 	for name, tt := range map[string]struct {
 		before, control, next Counts
@@ -70,18 +71,18 @@ func TestRoutes(t *testing.T) {
 		c.Seed(Reading{route: on(0, tt.before)})
 
 		for range 30 {
-			c.Advance(Reading{route: on(0, tt.control)}, Reading{route: on(0, tt.next)}, false)
+			c.Advance(Reading{route: on(0, tt.control)}, Reading{route: on(0, tt.next)}, Stage{})
 		}
 
-		failures, _ := c.Errors(0.01)
-		latency, _ := c.Latency(2, Contention{})
+		failures, _ := worstOf(c.Errors(0.01, nil))
+		latency, _ := worstOf(c.Latency(2, Contention{}))
 
 		if got := max(failures, latency); got != tt.want {
 			t.Errorf("%s: status %d, want %d", name, got, tt.want)
 		}
 
-		if got := c.Unjudged(100); slices.Contains(got, "route GET /a") != (tt.before == nil || tt.next == nil) {
-			t.Errorf("%s: not judged: %q", name, got)
+		if got := c.Summaries()[0]; got.Judged() == (tt.before == nil || tt.next == nil) {
+			t.Errorf("%s: wrongly judged or not: %+v", name, got)
 		}
 	}
 }
@@ -103,11 +104,11 @@ func TestFixes(t *testing.T) {
 		"healthy shards have moved": {fine, broken, fine, false},
 		"a minority failed":         {hundred(30, 0, 0), hundred(30, 0, 0), fine, false},
 	} {
-		for _, subject := range []string{"k.h", RouteName("/")} {
+		for _, subject := range []string{"k.h", Route.Name("/")} {
 			var c Comparison
 
 			c.Seed(Reading{subject: on(0, tt.before)})
-			c.Advance(Reading{subject: on(4, tt.control)}, Reading{subject: on(0, tt.next)}, false)
+			c.Advance(Reading{subject: on(4, tt.control)}, Reading{subject: on(0, tt.next)}, Stage{})
 
 			if c.Fixes() != tt.want {
 				t.Errorf("%s, in %s: want %v", name, subject, tt.want)

@@ -16,79 +16,72 @@ const (
 
 	maxOutliers     = 3   // a regression must remain when up to this many shards are left out
 	partialStrength = 0.3 // the evidence that a subset of the data must reach, where 1 is significant
-	minSurge        = 0.3 // a smaller rise in a shard's traffic (see handler.surge) is noise
+	minSurge        = 0.3 // a smaller rise in a shard's traffic (see series.surge) is noise
 	// A shard is not left out as an outlier if the rise in its share of bad runs exceeds its surge by this much,
 	// because the extra traffic cannot account for that many.
 	undeniableExcess = 0.25
 )
 
-// A Status is the result of a search for a regression.
-type Status uint8
-
-// The results, by severity.
-const (
-	None      Status = iota
-	Suspected        // the next samples will confirm or refute it
-	Proven
-	Final // proven, and no later sample can refute it
-)
-
-// surroundings hold the service-wide facts that the test of one handler needs.
+// surroundings hold the service-wide facts that the test of one entry point needs.
 type surroundings struct {
 	alone  bool               // all shards have moved, so there is no control
-	outage func() disturbance // the worst disturbance in any handler's control
+	outage func() disturbance // the worst disturbance in any entry point's control
 }
 
-// A finding is the result of testing one measure (a limit on the rise of failed, rejected or slow runs) over one
-// period of time.
-type finding struct {
+// A test is the result of testing one measure over one period of time.
+type test struct {
 	status       Status
 	measure      measure
-	period       *period
+	seen         Counts // the runs on the new release
 	next, former Counts // the runs on the new and old release, with the same weights
 }
 
-func (f *finding) outranks(o *finding) bool {
-	return f.status > o.status ||
-		(f.status == o.status && f.status != None && f.measure.excess(f.next, f.former) >= o.measure.excess(o.next, o.former))
+func (t test) excess() float64 { return t.measure.excess(t.next, t.former) }
+
+func (t test) orWorse(o test) test {
+	if o.status > t.status {
+		return o
+	}
+
+	return t
 }
 
-// search returns the worst finding over all periods. The measures must all concern the same outcome: failed,
-// rejected or slow runs.
-func (h *handler) search(measures []measure, env surroundings) (worst finding) {
-	if len(measures) == 0 || h.total.at(measures[0].next) < minEvents {
+// search returns the worst result over all periods of one of the entry point's series. There are several measures only for
+// latency.
+func (e *entry) search(h *series, measures []measure, env surroundings) (worst test) {
+	if len(measures) == 0 || h.total.count(measures[0].next) < minEvents {
 		return worst
 	}
 
-	for _, p := range h.periods() {
-		next, former := h.match(p, measures[0].next, nil)
+	for which, p := range h.periods {
+		if p == nil || worst.status == Proven {
+			continue
+		}
+
+		next, former := h.match(p, measures[0], nil)
 
 		for _, m := range measures {
 			if m.strength(&next, &former) < 1 {
 				continue
 			}
 
-			f := finding{status: h.confirm(p, m, &next, &former, env), measure: m, period: p, next: next.sum, former: former.sum}
-			if f.outranks(&worst) {
-				worst = f
+			t := test{e.confirm(h, span(which), m, &next, &former, env), m, p.shards.Total(), next.sum, former.sum}
+			if t.status > worst.status || (t.status == worst.status && t.excess() >= worst.excess()) {
+				worst = t
 			}
-		}
-
-		if worst.status == Proven {
-			break
 		}
 	}
 
 	return worst
 }
 
-// match pairs the runs on each shard with its baseline, for a comparison of one outcome.
-func (h *handler) match(p *period, outcome int, omit []int) (next, former mixture) {
+// match pairs the runs on each shard with its baseline.
+func (h *series) match(p *period, m measure, omit []int) (next, former mixture) {
 	var unmatched Counts
 
-	// If the handler never failed on the old release, all shards have the same failure rate of zero. Compare with
-	// the sum of their baselines (h.pooled), which is a larger sample.
-	uniform := outcome == failed && h.pooled.at(failed) == 0
+	// If the old release had no bad run, all shards have the same rate of zero, and the sum of their baselines is a larger
+	// sample. The same sum stands in for paths: a group in which a scanner was rejected says nothing about the other paths in it.
+	uniform := (!m.timed() && h.pooled.count(m.former) == 0) || (m.rejects() && h.strata == ofPaths)
 
 	for shard, c := range p.shards {
 		switch before := h.baseline.at(shard); {
@@ -102,9 +95,8 @@ func (h *handler) match(p *period, outcome int, omit []int) (next, former mixtur
 		}
 	}
 
-	// Compare the remaining shards with the sum of all baselines. Rejections, such as declared errors, depend on
-	// the keys, so they are compared only within a shard.
-	if outcome != rejected && h.pooled.Runs() > 0 {
+	// Compare the remaining shards with the sum of all baselines.
+	if h.pooled.Runs() > 0 {
 		weight := pairWeight(unmatched, h.pooled)
 		next.add(unmatched, weight)
 		former.add(h.pooled, weight)
@@ -114,23 +106,27 @@ func (h *handler) match(p *period, outcome int, omit []int) (next, former mixtur
 }
 
 // confirm rules out other causes for a significant change on the moved shards: a change that the control
-// shares, a passing stall, and a change in the traffic of a few keys.
-func (h *handler) confirm(p *period, m measure, next, former *mixture, env surroundings) Status {
-	controlled := p.concurrent.worse(m)
-	if !controlled && (h.solo.samples == 0 || !p.concurrent.calm(m)) {
+// shares, a passing stall, and a change in the traffic of a few keys or clients.
+func (e *entry) confirm(h *series, which span, m measure, next, former *mixture, env surroundings) Status {
+	p, alone := h.periods[which], h.periods[solo]
+	against := p.concurrent.strength(m)
+
+	controlled := against >= 1
+	if !controlled && (alone.samples == 0 || !p.concurrent.calm(m)) {
 		return None
 	}
 
-	m = h.loosen(m, controlled, env)
-	timed := m.next >= slower
+	m = h.loosen(m, against, env)
+	mustPersist := m.timed() || (h.strata == ofClients && against < partialStrength)
 
 	switch {
-	case m.strength(next, former) < 1, p.shards.Total().at(m.next) < minEvents:
+	case m.strength(next, former) < 1, p.shards.Total().count(m.next) < minEvents:
 	case h.redistributed(p, m):
-	case timed && !h.next.persists(m):
-	case !controlled && p.samples > h.solo.samples && !h.supports(&h.solo, m, nil):
-	case !h.supports(p, m, h.outliers(p, m)):
-	case timed && len(h.next) < slowParts, !controlled && !env.alone && h.solo.samples < controlPatience:
+	case mustPersist && !h.next.persists(m):
+	case !controlled && p.samples > alone.samples && !h.supports(alone, m, nil):
+	case h.strata != ofClients && !h.supports(p, m, h.outliers(p, m)):
+	case m.rejects() && e.callersExplain(h, which, m, controlled):
+	case m.timed() && len(h.next) < slowParts, !controlled && !env.alone && alone.samples < controlPatience:
 		return Suspected
 	default:
 		return Proven
@@ -139,38 +135,60 @@ func (h *handler) confirm(p *period, m measure, next, former *mixture, env surro
 	return None
 }
 
-// loosen raises the limits of a measure by the control's last disturbance.
-func (h *handler) loosen(m measure, controlled bool, env surroundings) measure {
-	d := h.control.disturbance()
+// loosen raises the limits of a measure by the control's last disturbance, given the evidence against the control.
+func (h *series) loosen(m measure, against float64, env surroundings) measure {
+	unsuccessful := rejections
+	if m.rejects() {
+		unsuccessful = m.former
+	}
+
+	d := h.control.disturbance(unsuccessful)
 	if h.control.sparse() {
 		d = d.orWorse(env.outage())
 	}
 
-	if m.next >= slower {
-		m.next += d.slowdown
+	if m.timed() {
+		m.next <<= d.slowdown
 	}
 
 	switch {
-	case controlled:
-	case m.next == failed:
+	case against >= 1:
+	case m.next == failures:
 		m.allowance += disturbanceFactor * d.failed
 	default:
 		m.allowance += disturbanceFactor * max(d.failed, d.rejected)
 	}
 
+	if h.strata == ofClients && against < partialStrength {
+		m.allowance += drift * (1 - h.pooled.share(m.former))
+	}
+
 	return m
+}
+
+// redistributed reports whether a route may look worse only because its failing or slow clients were passed to
+// the new release. Both releases together are then no worse than the baseline.
+func (h *series) redistributed(p *period, m measure) bool {
+	if h.strata != ofPaths || h.pooled.count(m.former) == 0 {
+		return false
+	}
+
+	both := proportion{p.both.actual.share(m.next), p.both.actual.Runs()}
+	before := proportion{p.both.expected.share(m.next), h.pooled.Runs()}
+
+	return strength(both, before, 0, m.limit) < 1
 }
 
 // supports reports whether a regression still shows, with at least partialStrength, in period p without the shards
 // in omit.
-func (h *handler) supports(p *period, m measure, omit []int) bool {
-	next, former := h.match(p, m.next, omit)
+func (h *series) supports(p *period, m measure, omit []int) bool {
+	next, former := h.match(p, m, omit)
 
 	return m.strength(&next, &former) >= partialStrength
 }
 
 // outliers returns the shards that add most to a regression, among those whose traffic could explain it.
-func (h *handler) outliers(p *period, m measure) []int {
+func (h *series) outliers(p *period, m measure) []int {
 	var list []int
 
 	active, impact := 0, make([]float64, len(p.shards))
@@ -194,8 +212,9 @@ func (h *handler) outliers(p *period, m measure) []int {
 		case excess <= 0:
 		// Traffic explains more failures only if the shard failed before and now gets more calls. Otherwise the
 		// shard is no outlier.
-		case m.next == failed && (before.at(failed) == 0 || h.surge(p, shard) < minSurge):
-		case m.next != rejected && excess > undeniableExcess+h.surge(p, shard) && h.baseline.at(shard).Runs() >= settledBaseline:
+		case m.next == failures && (before.count(failures) == 0 || h.surge(p, shard) < minSurge):
+		case !m.rejects() && excess > undeniableExcess+h.surge(p, shard) && h.baseline.at(shard).Runs() >= settledBaseline:
+		case m.rejects() && h.strata == ofPaths && h.periods[whole].shards.at(shard).without(m.former) == 0:
 		default:
 			list = append(list, shard)
 		}
@@ -203,16 +222,24 @@ func (h *handler) outliers(p *period, m measure) []int {
 
 	slices.SortStableFunc(list, func(a, b int) int { return cmp.Compare(impact[b], impact[a]) })
 
-	return list[:min(len(list), maxOutliers, active/2)]
+	list = list[:min(len(list), maxOutliers)]
+
+	// The rejections of a few keys that the old release has hardly served prove nothing, even if no other key has run.
+	unknown := !slices.ContainsFunc(list, func(shard int) bool { return h.baseline.at(shard).without(m.former) >= minStreak })
+	if m.rejects() && h.strata == ofShards && unknown {
+		return list
+	}
+
+	return list[:min(len(list), active/2)]
 }
 
 // surge returns the fraction of a shard's runs in a period that exceeds its former share of the traffic.
-func (h *handler) surge(p *period, shard int) float64 {
+func (h *series) surge(p *period, shard int) float64 {
 	moved := h.moves[shard]
 	odds := func(part, all float64) float64 { return part / max(all-part, 1) }
 
 	before := odds(h.baseline.at(shard).Runs(), moved.pooled)
-	now := odds(p.shards.at(shard).Runs(), min(p.traffic(), h.whole.traffic()-moved.traffic))
+	now := odds(p.shards.at(shard).Runs(), min(p.traffic(), h.periods[whole].traffic()-moved.traffic))
 
 	return max(1-before/now, 0)
 }

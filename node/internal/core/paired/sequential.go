@@ -122,22 +122,25 @@ func (m *mixture) size() float64 {
 // Both get the same weight, so a shift of traffic between strata does not look like an effect of the release.
 func pairWeight(a, b Counts) float64 { return a.Runs() * b.Runs() / (a.Runs() + b.Runs()) }
 
-// A measure is one hypothesis: the share of runs counted at index next on the new release exceeds the share
-// counted at index former on the old release by at most limit. The indexes differ only for latency, where the new
-// release is given a longer duration as its threshold.
+// A measure is one hypothesis: the share of the runs that next selects on the new release exceeds the share that former
+// selects on the old release by at most limit. For latency, the new release is given a longer duration as its threshold.
 type measure struct {
-	next, former int // indexes of Counts
+	next, former selection
 	limit        float64
 	allowance    float64 // a further rise that is not due to the release
 }
 
-// allowed returns the share of bad runs that the new release may have without being worse than the old one. If it
-// fails fewer runs, the difference is added, because a run that used to fail may now be rejected or slow instead.
-// Likewise, a run that used to be rejected may now be slow.
+func (m measure) timed() bool { return m.former.first() >= slower }
+
+// rejects reports whether the measure includes runs that a caller can cause.
+func (m measure) rejects() bool { return m.former.has(Rejected) }
+
+// allowed returns the share of bad runs that the new release may have without being worse than the old one. A run that used
+// to fail or be rejected may now be slow instead.
 func (m measure) allowed(next, former Counts) float64 {
 	repaired := 0.0
-	for i := failed; i < min(m.next, slower); i++ {
-		repaired += former.share(i) - next.share(i)
+	if m.timed() {
+		repaired = former.share(failures|rejections) - next.share(failures|rejections)
 	}
 
 	return min(former.share(m.former)+max(repaired, 0), 1)

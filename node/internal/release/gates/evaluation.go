@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 )
 
@@ -22,7 +23,7 @@ type evaluation struct {
 	prober   *prober
 	gates    []gate.Gate // those of the rollout, then the implicit crashes gate
 	failures []int       // consecutive failures, by gate
-	idle     []bool      // by gate: it has no verdict only because too few turns have run
+	found    []finding   // the latest, by gate
 	pairing  *pairing    // compares the releases shard by shard; nil without an errors or latency gate
 	usage    resources.Monitor
 }
@@ -40,7 +41,7 @@ func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
 	}
 
 	e.failures = make([]int, len(e.gates))
-	e.idle = make([]bool, len(e.gates))
+	e.found = make([]finding, len(e.gates))
 
 	return e
 }
@@ -69,7 +70,8 @@ func (e *evaluation) evaluate(ctx context.Context, ro *ownership.Rollout, o *gat
 	}
 
 	for i := range e.gates {
-		j.Idle = j.Idle && (each[i].Verdict == gate.Pass || (e.idle[i] && e.failures[i] == 0))
+		j.Idle = j.Idle && (each[i].Verdict == gate.Pass || (e.found[i].idle && e.failures[i] == 0))
+		j.Holds = j.Holds || e.found[i].holds
 	}
 
 	j.Fixes = (j.Verdict == gate.Pass || j.Idle) && e.pairing.usable() && e.pairing.comparison.Fixes()
@@ -88,22 +90,29 @@ type finding struct {
 	why     string
 	idle    bool // there is no verdict only because too few turns have run
 	final   bool // a failure needs no repetition
+	holds   bool // the bake must not end yet
+	entries paired.Findings
 }
 
 func (e *evaluation) result(ctx context.Context, i int, ro *ownership.Rollout, o *gate.Observation, silent string) gate.Opinion {
 	f := e.examine(ctx, e.gates[i], ro, o, silent)
-	e.idle[i] = f.idle
+	e.found[i] = f
 
 	if f.verdict != gate.Fail {
 		e.failures[i] = 0
 	} else {
 		e.failures[i]++
-		if e.failures[i] < strikes && !f.final {
+		if !e.failed(i) {
 			f.verdict, f.why = gate.NoData, fmt.Sprintf("%s (failure %d of %d)", f.why, e.failures[i], strikes)
 		}
 	}
 
 	return gate.Opinion{Gate: gate.Display(e.gates[i].String()), Verdict: f.verdict, Why: f.why}
+}
+
+// failed reports whether the latest evaluation of a gate fails the rollout.
+func (e *evaluation) failed(i int) bool {
+	return e.failures[i] >= strikes || (e.failures[i] > 0 && e.found[i].final)
 }
 
 func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rollout, o *gate.Observation, silent string) (f finding) {

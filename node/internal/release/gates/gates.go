@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 // maxRecords is the number of recent rollouts whose verdicts and plots a node keeps.
@@ -26,13 +27,14 @@ const maxRecords = 8
 
 // Evaluator evaluates gates on one node and copies the result on the others.
 type Evaluator struct {
+	Release         string // of this node
 	Cluster         *cluster.Cluster
 	Peers           *peer.Client
 	Log             *slog.Logger
 	Turns           func() gate.Turns                 // returns this node's turn statistics
 	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
 	Counters        func() map[string]*paired.Counter // returns each handler's run counts by shard
-	Routes          func() map[string]*paired.Counter // returns each HTTP route's counts, by pattern
+	Routes          *routestats.Stats
 	Meter           *resources.Meter
 	CredentialsFile string // for URL gates; "" for none
 
@@ -54,7 +56,7 @@ func (ev *Evaluator) Run(ctx context.Context) error {
 	w := watcher{ev: ev, events: ev.Cluster.Follow(0, false, nil), crashes: newCrashLog()}
 
 	for w.wait(ctx) {
-		for _, c := range ev.Routes() {
+		for _, c := range ev.Routes.Counters() {
 			c.Age(interval)
 		}
 

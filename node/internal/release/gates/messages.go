@@ -77,6 +77,7 @@ type VerdictResponse struct {
 	Each     []gateResult   `msgpack:"e"`
 	Idle     bool           `msgpack:"i,omitempty"`
 	Fixes    bool           `msgpack:"f,omitempty"`
+	Holds    bool           `msgpack:"h,omitempty"`
 	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials for a gate's URL, so another node must evaluate
 	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
 
@@ -90,7 +91,9 @@ type gateResult struct {
 }
 
 func verdictResponse(j rollout.Judgement, sum totals) *VerdictResponse {
-	r := &VerdictResponse{Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Fixes: j.Fixes, Totals: &sum}
+	r := &VerdictResponse{
+		Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Fixes: j.Fixes, Holds: j.Holds, Totals: &sum,
+	}
 	for _, o := range j.Each {
 		r.Each = append(r.Each, gateResult{Gate: codec.Clip(o.Gate), Verdict: o.Verdict, Why: codec.Clip(o.Why)})
 	}
@@ -99,7 +102,7 @@ func verdictResponse(j rollout.Judgement, sum totals) *VerdictResponse {
 }
 
 func (r *VerdictResponse) judgement() rollout.Judgement {
-	j := rollout.Judgement{Revision: r.Revision, Verdict: r.Verdict, Why: r.Why, Idle: r.Idle, Fixes: r.Fixes}
+	j := rollout.Judgement{Revision: r.Revision, Verdict: r.Verdict, Why: r.Why, Idle: r.Idle, Fixes: r.Fixes, Holds: r.Holds}
 	for _, o := range r.Each {
 		j.Each = append(j.Each, gate.Opinion(o))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 func TestRunsMessages(t *testing.T) {
@@ -22,8 +23,6 @@ func TestRunsMessages(t *testing.T) {
 	}})
 }
 
-func noRoutes() map[string]*paired.Counter { return nil }
-
 func TestRunsArePaged(t *testing.T) {
 	t.Parallel()
 
@@ -34,7 +33,7 @@ func TestRunsArePaged(t *testing.T) {
 		counters[fmt.Sprint(i)] = counter
 	}
 
-	ev, pages := &Evaluator{Counters: func() map[string]*paired.Counter { return counters }, Routes: noRoutes}, 0
+	ev, pages := &Evaluator{Counters: func() map[string]*paired.Counter { return counters }, Routes: &routestats.Stats{}}, 0
 	ask := runsSource(func(ctx context.Context, _ segue.NodeID, q *RunsRequest) (*RunsResponse, error) {
 		pages++
 
@@ -42,8 +41,8 @@ func TestRunsArePaged(t *testing.T) {
 	})
 
 	got, err := ask.read(t.Context(), segue.NodeID{}, RunsRequest{Span: sinceStart})
-	if err != nil || len(got) != len(counters) || pages != 3 {
-		t.Errorf("read %d handlers in %d pages: %v", len(got), pages, err)
+	if err != nil || len(got.runs) != len(counters) || pages != 3 {
+		t.Errorf("read %d handlers in %d pages: %v", len(got.runs), pages, err)
 	}
 }
 
@@ -65,7 +64,7 @@ func TestTotalsAreComparedBesideAnOlderSegue(t *testing.T) {
 
 			return &RunsResponse{Handlers: []packedRuns{{Name: "a.b"}}}, nil
 		})
-		e.pairing.sample(t.Context(), ro, members)
+		e.pairing.sample(t.Context(), ro, members, 0)
 
 		o := &gate.Observation{Old: gate.Turns{Took: []uint64{1000}}, New: gate.Turns{Took: []uint64{200}, Failed: 100}}
 		if got := e.evaluate(t.Context(), ro, o, ""); !strings.Contains(got.Why, "50.00% of 200 turns failed") {
@@ -77,15 +76,15 @@ func TestTotalsAreComparedBesideAnOlderSegue(t *testing.T) {
 func TestHistoriesOfAllOldNodesAddUp(t *testing.T) {
 	t.Parallel()
 
-	login := paired.RouteName("POST /login")
+	login := paired.Route.Name("POST /login")
 	p := newPairing(1, func(context.Context, segue.NodeID, *RunsRequest) (*RunsResponse, error) {
 		return &RunsResponse{Handlers: []packedRuns{{Name: login, Shards: paired.Shards{{10}}.Pack()}}}, nil
 	})
 	p.sample(t.Context(), &ownership.Rollout{From: "old", To: "new"}, []member{
 		{Member: ownership.Member{Inc: 1, Release: "old"}}, {Member: ownership.Member{Inc: 2, Release: "old"}},
-	})
+	}, 0)
 
-	if got := p.baseline(1)[login].Shards.Total().Runs(); got != 20 {
+	if got := p.baseline(1).runs[login].Shards.Total().Runs(); got != 20 {
 		t.Errorf("the baseline has %v requests, want 20", got)
 	}
 }

@@ -85,13 +85,15 @@ func (p *program) serve(nodes []*simNode, share float64, c call, result outcome)
 		n.routes[pattern] = paired.NewCounter()
 	}
 
+	client := uint64(place * paired.ClientGroups)
+
 	switch counter, stratum := n.routes[pattern], segue.ShardID(c.key%simStrata); result {
 	case failure:
-		counter.Fail(stratum, new("status 500"))
+		counter.Request(stratum, client, paired.Failed, new("status 500"))
 	case declined:
-		counter.Reject(stratum, new("status 409"))
+		counter.Request(stratum, client, paired.Rejected, new("status 409"))
 	case success:
-		counter.Succeed(stratum)
+		counter.Request(stratum, client, paired.Succeeded, nil)
 		counter.Took(stratum, c.took+p.trip)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 var (
@@ -50,8 +51,15 @@ func newSimNode(handlers int) *simNode {
 	}
 
 	stats := turnstats.New(n, kind.Set{Kinds: map[string]*kind.Kind{k.Name: k}, Funcs: handlers}, nil, clock.Time(), nil)
-	n.observer, n.evaluator.Counters = stats.Observer(), stats.ShardCounters
-	n.evaluator.Routes = func() map[string]*paired.Counter { return n.routes }
+	n.observer, n.evaluator.Routes = stats.Observer(), &routestats.Stats{}
+	n.evaluator.Counters = func() map[string]*paired.Counter {
+		all := stats.ShardCounters()
+		for pattern, c := range n.routes {
+			all[paired.Route.Name(pattern)] = c
+		}
+
+		return all
+	}
 
 	return n
 }
@@ -116,7 +124,7 @@ func simulate(ctx context.Context, p *program, handler int, apply change) (why s
 				ro.Phase = ownership.Baking
 			}
 
-			e.pairing.sample(ctx, ro, members)
+			e.pairing.sample(ctx, ro, members, time.Duration(second%stageSeconds)*time.Second)
 			e.sampleUsage(ro, members, p.read(share), time.Duration(second)*time.Second)
 
 			if j := e.evaluate(ctx, ro, &gate.Observation{}, ""); j.Verdict == gate.Fail {

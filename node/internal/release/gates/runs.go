@@ -3,6 +3,7 @@ package gates
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 // This fails to compile unless a [paired.Counter] has room for the largest number of shards.
@@ -35,12 +37,15 @@ type RunsRequest struct {
 	Revision segue.Revision `msgpack:"r"`           // for baselineOfRollout
 	After    string         `msgpack:"a"`           // the last handler of the previous page
 	Routes   bool           `msgpack:"h,omitempty"` // include HTTP routes, which Segue 0.4.0 would take for handlers
+	Detailed bool           `msgpack:"d,omitempty"` // include the classes, outcomes and clients that Segue 0.5.0 does not know
 }
 
 // RunsResponse is a page of a [paired.Reading], sorted by name.
 type RunsResponse struct {
 	Handlers []packedRuns `msgpack:"h"`
 	More     bool         `msgpack:"m,omitempty"`
+
+	Files routestats.Files `msgpack:"f,omitempty"` // with a history or a baseline
 }
 
 type packedRuns struct {
@@ -49,6 +54,8 @@ type packedRuns struct {
 	Failure   string         `msgpack:"f,omitempty"`
 	Rejection string         `msgpack:"r,omitempty"`
 	Faults    *paired.Faults `msgpack:"x,omitempty"` // nil from Segue 0.4.0
+	Clients   []byte         `msgpack:"c,omitempty"`
+	Lasting   bool           `msgpack:"l,omitempty"`
 }
 
 // OpRuns is answered by [Evaluator.ServeRuns].
@@ -56,33 +63,44 @@ const OpRuns = peer.Op[RunsRequest, RunsResponse](peer.MethodRuns)
 
 // ServeRuns returns a page of this node's runs.
 func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse, error) {
+	var r *RunsResponse
+
 	switch q.Span {
 	case sinceStart:
-		return page(ev.counters(), q, (*paired.Counter).Read), nil
+		r = page(ev.counters(), q, (*paired.Counter).Read)
 	case recently:
-		return page(ev.counters(), q, (*paired.Counter).Recent), nil
+		r = page(ev.counters(), q, (*paired.Counter).Recent)
+		r.Files = ev.Routes.Files()
 	case baselineOfRollout:
-		return page(ev.pairing.Load().baseline(q.Revision), q, func(r paired.Runs) paired.Runs { return r }), nil
+		baseline := ev.pairing.Load().baseline(q.Revision)
+		r = page(baseline.runs, q, func(r paired.Runs) paired.Runs { return r })
+		r.Files = baseline.files
+	default:
+		return nil, fmt.Errorf("span %d of runs: %w", q.Span, segue.ErrUnsupported)
 	}
 
-	return nil, fmt.Errorf("span %d of runs: %w", q.Span, segue.ErrUnsupported)
+	return r, nil
 }
 
-// counters returns the counters of all handlers and routes.
+// counters returns the counters of all entry points.
 func (ev *Evaluator) counters() map[string]*paired.Counter {
 	all := ev.Counters()
-	for pattern, c := range ev.Routes() {
-		all[paired.RouteName(pattern)] = c
-	}
+	maps.Copy(all, ev.Routes.Counters())
 
 	return all
+}
+
+func (q *RunsRequest) includes(name string) bool {
+	class, _ := paired.ParseName(name)
+
+	return q.Detailed || class == paired.Handler || (class == paired.Route && q.Routes)
 }
 
 func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs) *RunsResponse {
 	r, size := &RunsResponse{}, 0
 
 	for _, name := range slices.Sorted(maps.Keys(handlers)) {
-		if name <= q.After || (paired.IsRoute(name) && !q.Routes) {
+		if name <= q.After || !q.includes(name) {
 			continue
 		}
 
@@ -92,13 +110,37 @@ func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs
 			break
 		}
 
-		runs := read(handlers[name])
-		packed := packedRuns{Name: name, Shards: runs.Shards.Pack(), Failure: runs.Failure, Rejection: runs.Rejection, Faults: &runs.Faults}
+		packed := pack(name, read(handlers[name]), q.Detailed)
 		r.Handlers = append(r.Handlers, packed)
-		size += len(name) + len(packed.Shards) + len(packed.Failure) + len(packed.Rejection) + len(runs.Faults.Panic)
+		size += len(name) + len(packed.Shards) + len(packed.Clients) + len(packed.Failure) + len(packed.Rejection) + len(packed.Faults.Panic)
 	}
 
 	return r
+}
+
+func pack(name string, r paired.Runs, detailed bool) packedRuns {
+	if !detailed {
+		r.Shards, r.Clients = r.Shards.Coarsen(), nil
+	}
+
+	return packedRuns{
+		Name: name, Shards: r.Shards.Pack(), Clients: r.Clients.Pack(),
+		Failure: r.Failure, Rejection: r.Rejection, Faults: &r.Faults, Lasting: r.Lasting,
+	}
+}
+
+func (p *packedRuns) unpack(detailed bool) (paired.Runs, error) {
+	shards, badShards := paired.Unpack(p.Shards)
+	clients, badClients := paired.Unpack(p.Clients)
+
+	if !detailed {
+		shards = shards.Refine()
+	}
+
+	return paired.Runs{
+		Shards: shards, Clients: clients,
+		Failure: p.Failure, Rejection: p.Rejection, Faults: *cmp.Or(p.Faults, &paired.Faults{}), Lasting: p.Lasting,
+	}, cmp.Or(badShards, badClients)
 }
 
 // A runsSource sends a request to a node.
@@ -108,36 +150,42 @@ func (ev *Evaluator) askRuns(ctx context.Context, node segue.NodeID, q *RunsRequ
 	return OpRuns.Ask(ctx, ev.Peers, node, q)
 }
 
-// read fetches all pages.
-func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest) (paired.Reading, error) {
+// A reading holds all pages of a [RunsResponse].
+type reading struct {
+	runs  paired.Reading
+	files routestats.Files
+}
+
+// read fetches all pages. An older Segue refuses a request with a field that it does not know, and is then asked for less.
+func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest) (reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
-	reading := paired.Reading{}
+	runs := paired.Reading{}
 
 	for {
 		r, err := ask(ctx, node, &q)
-		if err != nil {
-			return nil, err
+		if errors.Is(err, segue.ErrBadRequest) && q.Routes {
+			q.Routes, q.Detailed = q.Detailed, false
+
+			continue
 		}
 
-		for _, h := range r.Handlers {
-			shards, err := paired.Unpack(h.Shards)
-			if err != nil {
-				return nil, fmt.Errorf("handler %s: %w", h.Name, err)
-			}
+		if err != nil {
+			return reading{}, err
+		}
 
-			reading[h.Name] = paired.Runs{
-				Shards:    shards,
-				Failure:   h.Failure,
-				Rejection: h.Rejection,
-				Faults:    *cmp.Or(h.Faults, &paired.Faults{}),
+		for i := range r.Handlers {
+			q.After = r.Handlers[i].Name
+
+			runs[q.After], err = r.Handlers[i].unpack(q.Detailed)
+			if err != nil {
+				return reading{}, fmt.Errorf("entry point %s: %w", q.After, err)
 			}
-			q.After = h.Name
 		}
 
 		if !r.More {
-			return reading, nil
+			return reading{runs: runs, files: r.Files}, nil
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
@@ -21,14 +20,14 @@ func (ev *Evaluator) Traffic(ctx context.Context) (Traffic, error) {
 	defer cancel()
 
 	_, members := ev.view()
-	readings, err := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (paired.Reading, error) {
+	readings, err := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (reading, error) {
 		return runsSource(ev.askRuns).read(ctx, m.Node, RunsRequest{Span: recently})
 	})
 
 	traffic := Traffic{}
 
 	for _, reading := range readings {
-		for _, handler := range reading {
+		for _, handler := range reading.runs {
 			for shard, counts := range handler.Shards {
 				traffic[segue.ShardID(shard)] += counts.Runs()
 			}

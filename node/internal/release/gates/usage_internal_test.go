@@ -16,7 +16,7 @@ func TestFixIsNoBusyLoop(t *testing.T) {
 	t.Parallel()
 
 	route := func(failures float64) paired.Reading {
-		return paired.Reading{paired.RouteName("GET /render"): {Shards: paired.Shards{{100, failures}}}}
+		return paired.Reading{paired.Route.Name("GET /render"): {Shards: paired.Shards{{100, failures}}}}
 	}
 
 	node := func(program string, cores, second float64) []*resources.Reading {
@@ -36,10 +36,10 @@ func TestFixIsNoBusyLoop(t *testing.T) {
 	} {
 		e := newEvaluation(&ownership.Rollout{Gates: []string{"resources", "errors"}}, nil)
 		e.pairing = newPairing(1, nil)
-		e.pairing.seed(route(tt.oldFailures))
+		e.pairing.seed(reading{runs: route(tt.oldFailures)})
 
 		for second := range 60 {
-			e.pairing.comparison.Advance(nil, route(tt.newFailures), true)
+			e.pairing.comparison.Advance(nil, route(tt.newFailures), paired.Stage{Alone: true})
 			e.usage.Add(resources.Sample{
 				At: time.Duration(second) * time.Second, Stage: resources.Stage{Length: time.Minute, Last: true},
 				Old: node("old", 0.05, float64(second)), New: node("new", 0.5, float64(second)),

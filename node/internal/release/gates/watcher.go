@@ -108,6 +108,17 @@ func (w *watcher) tick(ctx context.Context) {
 			w.advance(ctx)
 		}
 	}
+
+	w.shareBaseline(&ro)
+}
+
+// shareBaseline tells the counters of a new node what the old release serves.
+func (w *watcher) shareBaseline(ro *ownership.Rollout) {
+	if p := w.current.evaluation.pairing; p != nil && ro.To == w.ev.Release {
+		w.ev.Routes.Replace(p.comparison.Served(), p.files)
+	} else {
+		w.ev.Routes.Replaced()
+	}
 }
 
 func (w *watcher) begin(ro *ownership.Rollout) {
@@ -143,6 +154,10 @@ func (w *watcher) followPairing(ctx context.Context, evaluator segue.NodeID) {
 	// Forget the last readings. If this node evaluates again, it would otherwise count all runs since then as one
 	// sample.
 	clear(p.last)
+
+	if o := c.totals.Overview; o != nil {
+		p.inherit(o)
+	}
 
 	if c.copied != c.updated && p.copyBaseline(ctx, evaluator) {
 		c.copied = c.updated
@@ -184,7 +199,9 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 
 		switch {
 		case err != nil && rollout.Judged(ro) && len(ro.Gates) > 0: // an outdated pass must not start the next stage
-			c.judgement = rollout.Judgement{Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding"}
+			c.judgement = rollout.Judgement{
+				Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding", Holds: c.judgement.Holds,
+			}
 		case err != nil:
 		case r.Totals == nil, r.Declines && r.Revision == ro.Revision, !r.Resources && c.evaluation.judgesResources():
 			c.unfit[m.Inc] = true
@@ -216,7 +233,7 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	var sampling sync.WaitGroup
 
 	if p := c.evaluation.pairing; p != nil && ro.Phase <= ownership.Baking {
-		sampling.Go(func() { p.sample(ctx, ro, members) })
+		sampling.Go(func() { p.sample(ctx, ro, members, time.Since(c.updatedAt)) })
 	}
 
 	request := &TurnsRequest{Collect: ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()}
@@ -240,30 +257,37 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 
 	if ro.Phase <= ownership.Baking {
 		c.evaluation.sampleUsage(ro, members, readings, time.Duration(c.totals.ElapsedMS)*time.Millisecond)
+		w.judge(ctx, ro, members, readings)
 		c.totals.Overview = c.evaluation.overview()
 	}
 
-	if len(ro.Gates) > 0 && ro.Phase <= ownership.Baking {
-		silent := ""
+	w.ev.store(c.judgement, c.totals)
+}
 
-		for i, m := range members {
-			if readings[i] == nil && m.owner && m.Release == ro.To {
-				silent = m.Name
-			}
-		}
-
-		w.readEvents(ctx)
-		c.observation.OldCrashes, c.observation.NewCrashes = w.crashes.count(ro.From, ro.Since), w.crashes.count(ro.To, ro.Since)
-
-		j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
-		if j.Verdict != c.judgement.Verdict {
-			w.ev.Log.InfoContext(ctx, "gate verdict changed", "rollout", ro.Revision, "verdict", j.Verdict.String(), "reason", j.Why)
-		}
-
-		c.judgement = j
+// judge runs the gates, if the rollout has any.
+func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []member, readings []*TurnsResponse) {
+	if len(ro.Gates) == 0 {
+		return
 	}
 
-	w.ev.store(c.judgement, c.totals)
+	c := w.current
+	silent := ""
+
+	for i, m := range members {
+		if readings[i] == nil && m.owner && m.Release == ro.To {
+			silent = m.Name
+		}
+	}
+
+	w.readEvents(ctx)
+	c.observation.OldCrashes, c.observation.NewCrashes = w.crashes.count(ro.From, ro.Since), w.crashes.count(ro.To, ro.Since)
+
+	j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
+	if j.Verdict != c.judgement.Verdict {
+		w.ev.Log.InfoContext(ctx, "gate verdict changed", "rollout", ro.Revision, "verdict", j.Verdict.String(), "reason", j.Why)
+	}
+
+	c.judgement = j
 }
 
 // advance proposes the commands that follow from the verdict, in place of a leader that cannot evaluate the gates.

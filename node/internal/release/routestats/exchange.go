@@ -2,39 +2,47 @@ package routestats
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/felixge/httpsnoop"
-
-	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// overdueAfter is when a request without a response is counted as slow. A deadlocked route would otherwise never
-// be counted. It is no failure, because a long poll looks the same.
+// overdueAfter is when a request is counted although its handler has not returned, as that of a stream or a deadlock.
 const overdueAfter = 10 * time.Second
 
-// An exchange is one request. It is counted when its response begins, so the lifetime of a stream or a WebSocket
-// is not taken for latency.
+// An exchange follows one request until it is counted. Its duration ends when its response begins, so the lifetime of a
+// stream or a WebSocket is not taken for latency.
 type exchange struct {
 	stats   *Stats
-	request *http.Request
+	request request
+	served  *http.Request // the handler may change it, so countOverdue must not read it
 	began   time.Time
-	upgrade bool
 	passed  passedBody // nil unless another node has passed the request with a body
 
-	// Copies of the request's fields, which the handler may change while countOverdue runs.
-	method, host string
-	url          url.URL
+	mu       sync.Mutex // guards the fields below
+	response response
+	named    string // by [SetRoute]
+	length   int64  // the declared length of the body, or 0
+	cutOff   bool   // the connection has failed a write
+	counted  bool
+}
 
-	responded, timed atomic.Bool
+type exchangeKey struct{}
+
+func exchangeOf(r *http.Request) *exchange {
+	e, _ := r.Context().Value(exchangeKey{}).(*exchange)
+
+	return e
 }
 
 // A passedBody is the body of a request that another node has passed to this one.
@@ -43,50 +51,55 @@ type passedBody interface {
 	LinkDelay() time.Duration
 }
 
-// wantsUpgrade excludes h2c and TLS, which clients offer with ordinary requests and servers may ignore.
-func wantsUpgrade(r *http.Request) bool {
-	protocol, _, _ := strings.Cut(r.Header.Get("Upgrade"), "/")
-
-	return protocol != "" && !strings.EqualFold(protocol, "h2c") && !strings.EqualFold(protocol, "TLS")
+// A watcher holds the functions that follow the output of a handler.
+type watcher struct {
+	status   func(int) // before each output, with the status that it states or implies
+	wrote    func(n int64, err error)
+	hijacked func() // after the connection was taken over
 }
 
-// observe wraps w so that its response is counted. The wrapper has the same optional interfaces as w.
-func (e *exchange) observe(w http.ResponseWriter) http.ResponseWriter {
+// wrap returns a writer with the same optional interfaces as w.
+func (o watcher) wrap(w http.ResponseWriter) http.ResponseWriter {
 	return httpsnoop.Wrap(w, httpsnoop.Hooks{
 		WriteHeader: func(next httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc {
 			return func(status int) {
-				if status >= http.StatusOK { // an upgrade counts once the connection is hijacked
-					e.respond(status)
-				}
-
+				o.status(status)
 				next(status)
 			}
 		},
 		Write: func(next httpsnoop.WriteFunc) httpsnoop.WriteFunc {
 			return func(b []byte) (int, error) {
-				e.respond(http.StatusOK)
+				o.status(http.StatusOK)
 
-				return next(b)
+				n, err := next(b)
+				o.wrote(int64(n), err)
+
+				return n, err
 			}
 		},
 		ReadFrom: func(next httpsnoop.ReadFromFunc) httpsnoop.ReadFromFunc {
 			return func(r io.Reader) (int64, error) {
-				e.respond(http.StatusOK)
+				o.status(http.StatusOK)
 
-				return next(r)
+				n, err := next(r)
+				o.wrote(n, err)
+
+				return n, err
 			}
 		},
 		Flush: func(next httpsnoop.FlushFunc) httpsnoop.FlushFunc {
 			return func() {
-				e.respond(http.StatusOK)
+				o.status(http.StatusOK)
 				next()
 			}
 		},
 		Hijack: func(next httpsnoop.HijackFunc) httpsnoop.HijackFunc {
 			return func() (net.Conn, *bufio.ReadWriter, error) {
+				o.status(http.StatusSwitchingProtocols)
+
 				conn, buffered, err := next()
 				if err == nil {
-					e.respond(http.StatusSwitchingProtocols)
+					o.hijacked()
 				}
 
 				return conn, buffered, err
@@ -95,105 +108,147 @@ func (e *exchange) observe(w http.ResponseWriter) http.ResponseWriter {
 	})
 }
 
-// respond counts the first status of the response.
-func (e *exchange) respond(status int) {
-	if e.responded.Swap(true) {
-		return
-	}
+func (e *exchange) observe(w http.ResponseWriter) http.ResponseWriter {
+	return watcher{status: func(status int) { e.respond(w, status) }, wrote: e.wrote, hijacked: e.hijacked}.wrap(w)
+}
 
-	pattern := e.request.Pattern
-	if unrouted(pattern, status) || e.reportsUnready(status) || e.confirmsNotFound(status) {
-		return
-	}
+func (e *exchange) respond(w http.ResponseWriter, status int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 
-	switch stratum := stratumOf(e.url.Path); {
-	case e.request.Context().Err() != nil: // the client has left, which causes errors; only its wait counts
-		e.countDuration(pattern)
-	case e.upgrade && status != http.StatusSwitchingProtocols && !deniesClient(status):
-		e.stats.counter(pattern).Fail(stratum, new(fmt.Sprint("upgrade failed with status ", status)))
-	case status >= http.StatusInternalServerError:
-		e.stats.counter(pattern).Fail(stratum, new(fmt.Sprint("status ", status)))
-	case status >= http.StatusBadRequest:
-		e.stats.counter(pattern).Reject(stratum, new(fmt.Sprint("status ", status)))
-	default:
-		e.countDuration(pattern)
+	switch {
+	case status < http.StatusOK: // an upgrade counts once the connection is hijacked
+	case e.response.status == 0:
+		e.begin(status)
+		e.response.mediaType, _, _ = strings.Cut(w.Header().Get("Content-Type"), ";")
+
+		if text := w.Header().Get("Content-Length"); text != "" {
+			e.length, _ = strconv.ParseInt(text, 10, 64)
+		}
+	case status >= http.StatusInternalServerError && e.response.status < http.StatusBadRequest:
+		e.breaks(fmt.Sprint("status ", status, " after the response had begun"))
 	}
 }
 
-// deniesClient reports whether a status concerns one client rather than the handshake. A rollout makes clients
-// reconnect, and the credentials or rooms of some have expired since they connected.
-func deniesClient(status int) bool {
-	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone, http.StatusTooManyRequests:
-		return true
+// begin notes the first status. The caller holds e.mu.
+func (e *exchange) begin(status int) {
+	r := &e.response
+	r.status, r.pattern, r.took, r.abandoned = status, e.served.Pattern, e.elapsed(), e.clientLeft()
+}
+
+func (e *exchange) clientLeft() bool { return e.cutOff || e.request.canceled() != nil }
+
+// breaks notes why the response is incomplete, unless the client has caused that by leaving. The caller holds e.mu.
+func (e *exchange) breaks(why string) {
+	if !e.clientLeft() {
+		e.response.broken = cmp.Or(e.response.broken, why)
 	}
-
-	return false
 }
 
-// unrouted reports whether a response means that the release has no such route, as for a scanner or after the
-// route's removal. A catch-all pattern receives those requests too. For its own redirects, a mux may report the
-// client's path as the pattern.
-func unrouted(pattern string, status int) bool {
-	catchAll := pattern == "" || strings.HasSuffix(pattern, "/") || strings.HasSuffix(pattern, "...}")
-
-	return catchAll && (status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusTemporaryRedirect)
-}
-
-// reportsUnready reports whether a response tells a probe that the node is not ready, which is expected while its release is on trial.
-func (e *exchange) reportsUnready(status int) bool {
-	return status == http.StatusServiceUnavailable && e.stats.IsProbe != nil && e.stats.IsProbe(e.request)
-}
-
-// confirmsNotFound reports whether a response is a 4xx after the other release's 404. Counting it would give a release with a
-// small share of the clients the missing paths of all of them.
-func (e *exchange) confirmsNotFound(status int) bool {
-	rejects := status >= http.StatusBadRequest && status < http.StatusInternalServerError
-
-	return rejects && e.stats.IsSecondTry != nil && e.stats.IsSecondTry(e.request)
-}
-
-func (e *exchange) countDuration(pattern string) {
-	if e.timed.Swap(true) {
-		return
-	}
-
-	took := time.Since(e.began)
+func (e *exchange) elapsed() time.Duration {
 	if e.passed != nil {
-		took -= e.passed.LinkDelay()
+		return time.Since(e.began) - e.passed.LinkDelay()
 	}
 
-	counter, stratum := e.stats.counter(pattern), stratumOf(e.url.Path)
-	counter.Succeed(stratum)
-	counter.Took(stratum, took)
+	return time.Since(e.began)
+}
+
+func (e *exchange) wrote(n int64, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	e.response.written += n
+
+	switch {
+	case err == nil, errors.Is(err, http.ErrBodyNotAllowed):
+	case errors.Is(err, http.ErrContentLength):
+		e.breaks("the body exceeds its Content-Length")
+	default:
+		e.cutOff = true
+	}
+}
+
+func (e *exchange) hijacked() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	e.begin(http.StatusSwitchingProtocols)
+	e.count()
+}
+
+// end counts the request of a handler that has returned.
+func (e *exchange) end(w http.ResponseWriter) {
+	e.respond(w, http.StatusOK)
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	r := &e.response
+	r.complete = !e.clientLeft()
+
+	if r.written < e.length && e.request.wantsBody() && r.status == http.StatusOK {
+		e.breaks("the body is shorter than its Content-Length")
+	}
+
+	if e.request.rpc != noRPC {
+		r.rpcStatus = cmp.Or(w.Header().Get("Grpc-Status"), trailer(w.Header(), "Grpc-Status"))
+	}
+
+	e.count()
+}
+
+// trailer returns an undeclared trailer, whose key [http.Header] does not make canonical.
+func trailer(h http.Header, name string) string {
+	for key, values := range h {
+		if strings.EqualFold(key, http.TrailerPrefix+name) && len(values) > 0 {
+			return values[0]
+		}
+	}
+
+	return ""
 }
 
 // countOverdue runs concurrently with the handler, so it looks the pattern up again. The mux may be nil.
 func (e *exchange) countOverdue(mux *http.ServeMux) {
-	if e.responded.Load() {
-		return
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	if q, r := &e.request, &e.response; r.status == 0 {
+		r.took = e.elapsed()
+
+		if mux != nil {
+			_, r.pattern = mux.Handler(&http.Request{Method: q.method, Host: q.host, URL: &url.URL{Path: q.path}})
+		}
 	}
 
-	pattern := ""
-	if mux != nil {
-		_, pattern = mux.Handler(&http.Request{Method: e.method, Host: e.host, URL: &e.url})
-	}
-
-	e.countDuration(pattern)
+	e.count()
 }
 
 // countPanic also counts a panic after the response has begun, as in the read loop of a WebSocket.
 func (e *exchange) countPanic(value any) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	if e.response.status == 0 {
+		e.begin(http.StatusInternalServerError)
+	}
+
 	if err, ok := value.(error); ok && errors.Is(err, http.ErrAbortHandler) {
-		e.respond(http.StatusInternalServerError)
-
-		return
+		e.breaks("the handler aborted the response")
+	} else {
+		e.response.broken, e.response.panicked = fmt.Sprint("panic: ", value), true
 	}
 
-	counter, text := e.stats.counter(e.request.Pattern), wire.Clip(fmt.Sprint("panic: ", value), maxText)
-	counter.Panic(text)
+	e.count()
+}
 
-	if !e.responded.Swap(true) {
-		counter.Fail(stratumOf(e.url.Path), &text)
+// count counts the request. One that was counted while it was open counts again if it ends badly. The caller holds e.mu.
+func (e *exchange) count() {
+	e.response.pattern = cmp.Or(e.named, e.response.pattern)
+
+	if run := classify(&e.request, &e.response); !e.counted || !run.Outcome.Timed() {
+		e.stats.attribute(&e.request, &e.response, run)
 	}
+
+	e.counted = true
 }

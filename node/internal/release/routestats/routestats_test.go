@@ -19,15 +19,15 @@ import (
 
 // summary returns what the gates see of a route.
 func summary(s *routestats.Stats, pattern string) (requests paired.Requests, panics uint64) {
-	counter := s.Counters()[pattern]
+	counter := s.Counters()[paired.Route.Name(pattern)]
 	if counter == nil {
 		return requests, 0
 	}
 
 	var c paired.Comparison
-	c.Seed(paired.Reading{paired.RouteName(pattern): counter.Read()})
+	c.Seed(paired.Reading{paired.Route.Name(pattern): counter.Read()})
 
-	return c.Routes()[0].Old, counter.Read().Faults.Panics
+	return c.Summaries()[0].Old, counter.Read().Faults.Panics
 }
 
 func status(codes ...int) http.HandlerFunc {
@@ -35,6 +35,13 @@ func status(codes ...int) http.HandlerFunc {
 		for _, code := range codes {
 			w.WriteHeader(code)
 		}
+	}
+}
+
+func withLength(length string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", length)
+		io.WriteString(w, "body")
 	}
 }
 
@@ -57,6 +64,7 @@ func TestOutcomes(t *testing.T) {
 	const room = "GET /rooms/{id}"
 
 	succeeded, failed := paired.Requests{Count: 1}, paired.Requests{Count: 1, Failed: 1}
+	rejected := paired.Requests{Count: 1, Rejected: 1}
 
 	for name, tt := range map[string]struct {
 		pattern, upgrade string
@@ -64,19 +72,23 @@ func TestOutcomes(t *testing.T) {
 		want             paired.Requests
 		panics           uint64
 	}{
-		"no body":                {room, "", status(), succeeded, 0},
-		"500 after early hints":  {room, "", status(103, 500), failed, 0},
-		"404":                    {room, "", status(404), paired.Requests{Count: 1, Rejected: 1}, 0},
-		"404 of a catch-all":     {"/", "websocket", status(404), paired.Requests{}, 0},
-		"upgrade":                {room, "websocket", accept, succeeded, 0},
-		"refused upgrade":        {room, "websocket", status(400), failed, 0},
-		"expired credentials":    {room, "websocket", status(401), paired.Requests{Count: 1, Rejected: 1}, 0},
-		"ignored upgrade":        {room, "websocket", status(200), failed, 0},
-		"ignored h2c":            {room, "h2c", status(200), succeeded, 0},
-		"ignored offer of TLS":   {room, "TLS/1.2", status(200), succeeded, 0},
-		"panic":                  {room, "", thenPanic(status(), io.EOF), failed, 1},
-		"panic after an upgrade": {room, "websocket", thenPanic(accept, io.EOF), succeeded, 1},
-		"aborted stream":         {room, "", thenPanic(status(200), http.ErrAbortHandler), succeeded, 0},
+		"no body":                   {room, "", status(), succeeded, 0},
+		"500 after early hints":     {room, "", status(103, 500), failed, 0},
+		"404":                       {room, "", status(404), rejected, 0},
+		"404 of a catch-all":        {"/", "websocket", status(404), rejected, 0},
+		"upgrade":                   {room, "websocket", accept, succeeded, 0},
+		"refused upgrade":           {room, "websocket", status(400), rejected, 0},
+		"expired credentials":       {room, "websocket", status(401), rejected, 0},
+		"ignored upgrade":           {room, "websocket", status(200), rejected, 0},
+		"ignored h2c":               {room, "h2c", status(200), succeeded, 0},
+		"ignored offer of TLS":      {room, "TLS/1.2", status(200), succeeded, 0},
+		"panic":                     {room, "", thenPanic(status(), io.EOF), failed, 1},
+		"panic after an upgrade":    {room, "websocket", thenPanic(accept, io.EOF), paired.Requests{Count: 2, Failed: 1}, 1},
+		"aborted stream":            {room, "", thenPanic(status(200), http.ErrAbortHandler), failed, 0},
+		"500 after the first bytes": {room, "", status(200, 500), failed, 0},
+		"a body of its length":      {room, "", withLength("4"), succeeded, 0},
+		"a short body":              {room, "", withLength("5"), failed, 0},
+		"a long body":               {room, "", withLength("3"), failed, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -15,8 +15,8 @@ import (
 // sharedSpace holds the addresses of RFC 6598, which some clusters give to their proxies.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// clientOf returns a hash of a request's client that is equal on all nodes.
-func clientOf(r *http.Request) uint64 {
+// ClientOf returns a hash of a request's client that is equal on all nodes.
+func ClientOf(r *http.Request) uint64 {
 	sum := sha256.Sum256([]byte(identify(r)))
 
 	return binary.BigEndian.Uint64(sum[:])

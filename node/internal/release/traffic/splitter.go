@@ -78,7 +78,7 @@ func NewSplitter(serving context.Context, server *http.Server, local http.Handle
 func (s *Splitter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var patience <-chan time.Time
 
-	for client := clientOf(r); ; {
+	for client := ClientOf(r); ; {
 		if s.AboutNode(r) { // the other release's list arrives while a request is held
 			s.local.ServeHTTP(w, r)
 

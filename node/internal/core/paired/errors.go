@@ -1,0 +1,220 @@
+package paired
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue/internal/text/phrase"
+)
+
+const (
+	minStreak  = 10 // this many runs without a success are no accident of one caller
+	minOverdue = 2  // takes the place of minEvents when no further runs can be awaited
+)
+
+// A Waiver says which part of a fall in successes is intended. None covers panics, hung turns or latency.
+type Waiver uint8
+
+// The waivers.
+const (
+	NoWaiver Waiver = iota
+	WaiveRejections
+	WaiveFailures // and rejections
+)
+
+// Waivers holds waivers by the displayed name of an entry point, with or without its class. That of a handler therefore covers
+// the live calls of its name.
+type Waivers map[string]Waiver
+
+// Of returns the waiver for a name in a [Reading].
+func (w Waivers) Of(name string) Waiver {
+	_, own := ParseName(name)
+
+	return max(w[own], w[Display(name)])
+}
+
+// Errors finds the entry points whose share of successes has fallen by more than limit, and those with panics or hung turns
+// that the old release does not have.
+func (c *Comparison) Errors(limit float64, waivers Waivers) Findings {
+	joint := c.failingTogether(limit, waivers)
+
+	return c.findings(func(e *entry, env surroundings) Finding {
+		if f := c.newFault(e); f.Status != None || waivers.Of(e.name) == WaiveFailures {
+			return f
+		}
+
+		// Failures are also tested alone, because no caller explains them, and the noise of rejections could hide them.
+		m := measure{next: failures, former: failures, limit: limit}
+		t := e.search(&e.byKey, []measure{m}, env)
+
+		if t.status < Proven && joint[e.class] == e {
+			t = e.overall(Proven, m)
+		}
+
+		var undecided selection
+
+		if waivers.Of(e.name) == NoWaiver {
+			var excused selection
+
+			excused, undecided = c.excused(e)
+			m.next, m.former = e.unsuccessful()&^excused, e.unsuccessful()
+			t = t.orWorse(e.searchRejections(m, env))
+		}
+
+		m.next |= undecided & m.former
+
+		return e.describe(t.orWorse(e.neverSucceeded(m, c.stage.Overdue, env)))
+	})
+}
+
+// searchRejections tests a measure that selects all unsuccessful runs.
+func (e *entry) searchRejections(m measure, env surroundings) test {
+	switch {
+	case e.byKey.total.count(m.next&^failures) == 0:
+		return test{}
+	case e.class == Handler:
+		return e.search(&e.byKey, []measure{m}, env)
+	case e.coarse():
+		m.limit = max(m.limit, coarseDrift)
+
+		return e.search(&e.byKey, []measure{m}, env)
+	}
+
+	return e.search(&e.byClient, []measure{m}, env)
+}
+
+// overall returns a result that rests on all runs of both releases.
+func (e *entry) overall(status Status, m measure) test {
+	return test{status: status, measure: m, seen: e.seen(), next: e.seen(), former: e.byKey.pooled}
+}
+
+// neverSucceeded examines an entry point that has had only bad runs on the new release, however few. It is suspect, unless the
+// old release fails too. Once the wait for further runs is overdue, the exact test decides.
+func (e *entry) neverSucceeded(m measure, overdue bool, env surroundings) test {
+	h, seen := &e.byKey, e.seen()
+	if e.added() { // its rejections may be its purpose
+		m.next = failures
+	}
+
+	bad, failed := seen.count(m.next), seen.count(failures)
+
+	switch {
+	case bad == 0, seen.without(m.former) > 0:
+		return test{}
+	case failed >= minStreak && !h.occurred.has(Failed):
+		return e.overall(Proven, m)
+	case h.pooled.share(m.former) > majority, h.periods[whole].both.expected.share(m.former) > majority,
+		h.control.disturbance(m.former).rejected > majority, failed > 0 && env.outage().failed > 0:
+		return test{}
+	}
+
+	callers := perGroup(e.byClient.periods[whole].shards, m.next).n
+	if e.class == Handler {
+		callers = perGroup(h.periods[whole].shards, m.next).n
+	}
+
+	unlikely := chance(proportion{1, bad}, proportion{h.pooled.share(m.former), h.pooled.Runs()}) <= errorIfEqual
+	if overdue && unlikely && (failed >= minOverdue || callers > minOverdue || bad >= minStreak) {
+		return e.overall(Final, m)
+	}
+
+	return e.overall(Doubtful, m)
+}
+
+// failingTogether pools the entry points of each class that never failed on the old release, because each may run too rarely for
+// a test of its own. If their failures are significant, it returns the one with the most.
+func (c *Comparison) failingTogether(limit float64, waivers Waivers) (worst [classes]*entry) {
+	var former, next [classes]Counts
+
+	for _, e := range c.sorted {
+		h := &e.byKey
+		failed := h.total.count(failures)
+
+		// The old release may have counted the requests of an added route, and their failures, under another name.
+		if h.occurred.has(Failed) || waivers.Of(e.name) == WaiveFailures || (e.class != Handler && e.added()) {
+			continue
+		}
+
+		if w := worst[e.class]; w == nil || failed > w.byKey.total.count(failures) {
+			worst[e.class] = e
+		}
+
+		if !e.added() {
+			failed = min(failed, minEvents-1) // from minEvents on, it is tested alone
+		}
+
+		former[e.class] = former[e.class].plus(h.pooled, 1)
+		next[e.class] = next[e.class].plus(Counts{runs: h.total.Runs(), Failed: failed}, 1)
+	}
+
+	for class, n := range next {
+		if n.count(failures) < minEvents || strength(proportion{n.share(failures), n.Runs()}, proportion{0, former[class].Runs()}, 0, limit) < 1 {
+			worst[class] = nil
+		}
+	}
+
+	return worst
+}
+
+// symptoms holds the words that precede the number of bad runs.
+var symptoms = [outcomes]string{
+	Failed:     "failed in",
+	Rejected:   "rejected",
+	Missing:    "rejected",
+	Removed:    "was missing for",
+	Outdated:   "lacked the file for",
+	Empty:      "had an empty response to",
+	Redirected: "redirected",
+	Unanswered: "did not answer",
+}
+
+// describe words the result of a test by the outcome whose share has risen most.
+func (e *entry) describe(t test) Finding {
+	if t.status == None {
+		return Finding{}
+	}
+
+	main, most := Failed, -1.0
+
+	for o := Failed; o < outcomes; o++ {
+		if rise := t.next.share(only(o)) - t.former.share(only(o)); t.measure.next.has(o) && rise > most {
+			main, most = o, rise
+		}
+	}
+
+	f := Finding{Status: t.status, Cause: Rejections, excess: t.excess()}
+	f.Why = fmt.Sprintf("%s %s %s of %s on the new release",
+		Display(e.name), symptoms[main], phrase.Count(uint64(t.seen.count(t.measure.next))), e.runsOf(&t))
+
+	if !e.added() {
+		f.Why += ", against " + percent(t.former.share(t.measure.former)) + " on the old"
+	}
+
+	sample := e.rejection
+	if main == Failed {
+		f.Cause, sample = Failures, e.failure
+	}
+
+	if main == Failed && float64(e.faults.Panics) > majority*e.byKey.total.count(failures) {
+		f.Cause, sample = Panics, e.faults.Panic
+	}
+
+	if sample != "" && !main.Timed() {
+		f.Why += fmt.Sprintf(": %q", sample)
+	}
+
+	return f
+}
+
+// runsOf words the number of runs that a test covers.
+func (e *entry) runsOf(t *test) string {
+	unit := "request"
+	if e.class == Handler {
+		unit = "run"
+	}
+
+	if t.seen.Runs() < e.byKey.total.Runs() {
+		unit = "recent " + unit
+	}
+
+	return phrase.Plural(uint64(t.seen.Runs()), unit, unit+"s")
+}

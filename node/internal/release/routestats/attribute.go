@@ -1,0 +1,177 @@
+package routestats
+
+import (
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/segue-cluster/segue/node/internal/core/paired"
+)
+
+// A formerRelease holds what the old release of a rollout serves. It is never modified.
+type formerRelease struct {
+	entries  map[entryPoint]bool
+	patterns patterns
+	files    Files
+	hasRPC   bool
+}
+
+func (f *formerRelease) has(at entryPoint) bool { return f != nil && f.entries[at] }
+
+// Replace tells the node that its release is replacing one with these entry points, named as in a [paired.Reading]. Requests
+// then also count where the old release counts them, so that no change of the routes hides a failure.
+func (s *Stats) Replace(names []string, files Files) {
+	f := &formerRelease{entries: map[entryPoint]bool{}, patterns: patterns{}, files: files}
+
+	for _, name := range names {
+		class, own := paired.ParseName(name)
+		f.entries[entryPoint{class, own}] = true
+		f.hasRPC = f.hasRPC || class == paired.RPC
+
+		if class == paired.Route && own != paired.Unnamed {
+			f.patterns[own] = parsePattern(own)
+		}
+	}
+
+	s.former.Store(f)
+}
+
+// Replaced ends the effect of [Stats.Replace].
+func (s *Stats) Replaced() { s.former.Store(nil) }
+
+// attribute counts a run for the entry points that it concerns.
+func (s *Stats) attribute(q *request, r *response, run Run) {
+	former := s.former.Load()
+
+	switch {
+	case q.secondTry && !run.Panicked && (former == nil || run.Outcome == paired.Missing || run.Outcome == paired.Rejected):
+		// A second try is no sample of a release's own clients. Counting its 404 would give a release with a small share of the
+		// clients the missing paths of all of them.
+	case r.status == http.StatusTemporaryRedirect && r.pattern != q.path && r.pattern == path.Clean(q.path)+"/":
+		// For its own redirects, a mux may report the client's path as the pattern.
+	case q.probe && r.status == http.StatusServiceUnavailable: // expected while the node's release is on trial
+	case q.probe:
+		s.count(entryPoint{paired.Probe, r.pattern}, q.client, run)
+	case q.rpc == noRPC, !s.countMethod(q, r, run, former):
+		s.countRoute(q, r.pattern, run, former)
+	case former != nil && !former.hasRPC && former.route(q).text != "": // Segue 0.5.0 knows only the route
+		s.countRoute(q, r.pattern, classifyHTTP(q, r), former)
+	}
+}
+
+// countMethod counts an RPC. The client chooses the path, so it reports false unless either release has such a method.
+func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRelease) bool {
+	at := entryPoint{paired.RPC, q.path}
+	answered := r.rpcStatus != "" || (r.status == http.StatusOK && strings.HasPrefix(r.mediaType, "application/"))
+
+	switch {
+	case run.Outcome == paired.Missing && former.has(at):
+		run.Outcome = paired.Removed
+	case answered && run.Outcome != paired.Missing, former.has(at), s.existing(at) != nil:
+	default:
+		return false
+	}
+
+	s.count(at, q.client, run)
+
+	return true
+}
+
+// countRoute counts a request for its route, and for the old release's route if that differs.
+func (s *Stats) countRoute(q *request, named string, run Run, former *formerRelease) {
+	now := s.route(q, named)
+	lacking := run.Outcome == paired.Missing
+
+	if lacking && named != "" && !now.open {
+		run.Outcome = paired.Rejected
+	}
+
+	if stem, versioned := stemOf(q.path); versioned {
+		run.Key = stem
+
+		if lacking && former != nil && former.files.mayHave(q.path) {
+			run.Outcome = paired.Outdated
+		} else if !q.secondTry {
+			s.noteFile(q.path)
+		}
+	}
+
+	was := former.route(q)
+	there := entryPoint{paired.Route, was.text}
+	added := named != "" && !former.has(entryPoint{paired.Route, named})
+
+	switch order := was.compare(now); {
+	case was.text == "", was.text == now.text:
+	case order > 0 && !s.hasNamed(was.text): // this release may lack the route
+		if lacking && run.Outcome != paired.Outdated {
+			run.Outcome = paired.Removed
+		}
+
+		s.count(there, q.client, run)
+
+		if lacking || !added {
+			return
+		}
+	case !added:
+	case order == 0, len(former.patterns) == 0: // only the route's name is new
+		s.count(there, q.client, run)
+	case run.Outcome.Timed(): // a wider route has lost these successes, and may have only 404s left
+		s.count(there, q.client, Run{Key: run.Key})
+	}
+
+	s.count(entryPoint{paired.Route, now.text}, q.client, run)
+}
+
+// route returns the old release's route for a request, or the zero value.
+func (f *formerRelease) route(q *request) pattern {
+	if f == nil {
+		return pattern{}
+	}
+
+	p := f.patterns.match(q)
+	if p.text == "" && f.has(entryPoint{paired.Route, paired.Unnamed}) {
+		p.text = paired.Unnamed
+	}
+
+	return p
+}
+
+// route returns the pattern that a router has named. Without one, as when middleware has refused the request, it returns the best
+// of those that earlier requests had.
+func (s *Stats) route(q *request, named string) pattern {
+	s.mu.RLock()
+	p, known := s.patterns[named]
+
+	if named == "" {
+		p, known = s.patterns.match(q), true
+	}
+	s.mu.RUnlock()
+
+	if known {
+		return p
+	}
+
+	p = parsePattern(named)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.patterns == nil {
+		s.patterns = patterns{}
+	}
+
+	if len(s.patterns) < maxRoutes && len(named) <= maxText {
+		s.patterns[named] = p
+	}
+
+	return p
+}
+
+func (s *Stats) hasNamed(text string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	_, named := s.patterns[text]
+
+	return named
+}
