@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -51,11 +52,16 @@ func (s *socket) startCall(ctx context.Context, f *frame) error {
 
 		var reply []byte
 
+		began := time.Now()
 		err := isolate(func() (err error) {
 			reply, err = s.call(ctx, f, previous, memory)
 
 			return err
 		})
+
+		if _, panicked := errors.AsType[*panicError](err); panicked || ctx.Err() == nil {
+			s.countCall(f, began, reply, err)
+		}
 
 		memory.Keep(cap(reply))
 		s.endCall(addr, size, done)

@@ -80,7 +80,7 @@ func redact(err error) *pageError {
 
 // report sends an error, or sends the page to another node if this one cannot reach the cluster.
 func (s *socket) report(ctx context.Context, id uint32, event string, err error) bool {
-	if watch.CutOff(err) || errors.Is(err, lifecycle.ErrStopped) {
+	if leavesNode(err) {
 		s.redirect()
 
 		return false
@@ -98,12 +98,23 @@ func (s *socket) report(ctx context.Context, id uint32, event string, err error)
 	return s.send(ctx, id, eventOf(event, text))
 }
 
+func leavesNode(err error) bool { return watch.CutOff(err) || errors.Is(err, lifecycle.ErrStopped) }
+
+// A panicError is a panic of one of the service's callbacks.
+type panicError struct {
+	text  string
+	stack []byte
+}
+
+// Error returns the text with the stack.
+func (p *panicError) Error() string { return fmt.Sprintf("%s\n%s", p.text, p.stack) }
+
 // isolate turns a panic of the service's callbacks into an error. Outside the goroutine of an HTTP request, it
 // would end the node.
 func isolate(run func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
+			err = &panicError{fmt.Sprint("panic: ", r), debug.Stack()}
 		}
 	}()
 

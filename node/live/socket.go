@@ -17,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 const (
@@ -164,6 +165,7 @@ func (s *socket) dispatch(ctx context.Context, f *frame) {
 	}
 
 	if err != nil {
+		s.count(f, routestats.Run{}, err)
 		s.reject(ctx, f.ID, err)
 	}
 }

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"sync/atomic"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/node/internal/calls/presence"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 // A subscription is a stream or a watched query of a socket.
@@ -21,6 +25,9 @@ type subscription struct {
 	end    context.CancelCauseFunc // the page is told the cause
 	grants []*grant
 	lease  *presence.Lease // nil if it is not attached
+
+	request *frame
+	counted atomic.Bool // the gates have its first result
 
 	admitted   bool
 	membership uint64 // the membership at the last call of admit
@@ -44,7 +51,7 @@ func (s *socket) subscribe(ctx context.Context, f *frame) error {
 	}
 
 	open, end := context.WithCancelCause(ctx)
-	sub := &subscription{socket: s, id: f.ID, end: end}
+	sub := &subscription{socket: s, id: f.ID, end: end, request: f}
 	s.subscriptions[f.ID] = end
 
 	run := sub.follow
@@ -77,6 +84,7 @@ func (sub *subscription) finish(ctx context.Context, cause error) {
 	s.h.countFollowers(-1)
 
 	if !errors.Is(cause, context.Canceled) {
+		s.count(sub.request, routestats.Run{}, cause)
 		s.report(ctx, sub.id, eventEnd, cause)
 	}
 
@@ -106,6 +114,7 @@ func (sub *subscription) reauthorize(ctx context.Context) error {
 // is accepted, because a stream may have nothing to send.
 func (sub *subscription) begin(ctx context.Context, g *grant) {
 	sub.attach(ctx, g)
+	time.AfterFunc(quietSuccess, func() { sub.started(ctx, paired.Succeeded, nil) })
 
 	every(ctx, sub.socket.h.cfg.Recheck, func() {
 		if err := isolate(func() error { return sub.reauthorize(ctx) }); err != nil {
@@ -120,6 +129,8 @@ func (sub *subscription) begin(ctx context.Context, g *grant) {
 
 // deliver sends events or a temporary error, and reports whether the subscription continues.
 func (sub *subscription) deliver(ctx context.Context, events [][]byte, err error) bool {
+	sub.started(ctx, paired.Succeeded, err)
+
 	if err == nil {
 		return sub.socket.send(ctx, sub.id, events...)
 	}
@@ -169,6 +180,10 @@ func (sub *subscription) watch(ctx context.Context, f *frame) error {
 
 		if err == nil || redact(err).Ran { // the query's error may reveal the state too
 			sub.admitWatcher(ctx, g.addr)
+		}
+
+		if answer == nil {
+			sub.started(ctx, paired.Empty, err)
 		}
 
 		if !sub.deliver(ctx, answerOf(answer), err) {
