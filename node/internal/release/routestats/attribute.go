@@ -47,8 +47,7 @@ func (s *Stats) attribute(q *request, r *response, run Run) {
 	case q.secondTry && !run.Panicked && (former == nil || run.Outcome == paired.Missing || run.Outcome == paired.Rejected):
 		// A second try is no sample of a release's own clients. Counting its 404 would give a release with a small share of the
 		// clients the missing paths of all of them.
-	case r.status == http.StatusTemporaryRedirect && r.pattern != q.path && r.pattern == path.Clean(q.path)+"/":
-		// For its own redirects, a mux may report the client's path as the pattern.
+	case r.status == http.StatusTemporaryRedirect && addsSlash(q, r.pattern):
 	case q.probe && r.status == http.StatusServiceUnavailable: // expected while the node's release is on trial
 	case q.probe:
 		s.count(entryPoint{paired.Probe, r.pattern}, q.client, run)
@@ -57,6 +56,13 @@ func (s *Stats) attribute(q *request, r *response, run Run) {
 	case former != nil && !former.hasRPC && former.route(q).text != "": // Segue 0.5.0 knows only the route
 		s.countRoute(q, r.pattern, classifyHTTP(q, r), former)
 	}
+}
+
+// addsSlash reports whether a mux has redirected a request to its directory. It may then report the client's path as the pattern.
+func addsSlash(q *request, pattern string) bool {
+	directory := path.Clean(q.path) + "/"
+
+	return q.path != directory && strings.TrimPrefix(pattern, q.method+" ") == directory
 }
 
 // countMethod counts an RPC. The client chooses the path, so it reports false unless either release has such a method.
