@@ -101,7 +101,7 @@ type AcceptAnswersRequest struct {
 	Only []string `json:"only,omitempty"`
 }
 
-// AcceptAnswers accepts the differences that stopped a rollout, for later rollouts to the same release. If the
+// AcceptAnswers accepts the differences or [Regression]s that stopped a rollout, for later rollouts to the same release. If the
 // nodes had started the rollout automatically, they start it again once no unexpected difference is left. Revision
 // 0 means the latest.
 func (c *Client) AcceptAnswers(ctx context.Context, revision segue.Revision, r AcceptAnswersRequest) (Rollout, error) {

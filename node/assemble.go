@@ -174,6 +174,7 @@ func (n *Node) releaseConfig(s *storage.Subsystem) *release.Config {
 		ChecksAnswers:       !n.cfg.AutoRollout && slices.Contains(n.cfg.Rollout.Gates, admin.GateAnswers),
 		TakesTraffic:        n.cfg.Rollout.Traffic,
 		GateCredentialsFile: n.cfg.GateCredentialsFile,
+		ChangedRoutes:       n.cfg.ChangedRoutes,
 		Hooks:               n.cfg.RolloutHooks.actions(),
 		HookTimeout:         cmp.Or(n.cfg.RolloutHooks.Timeout, DefaultHookTimeout),
 		HookTokenFile:       n.cfg.RolloutHooks.TokenFile,

@@ -192,6 +192,10 @@ type Config struct {
 	// start if Kinds do not match it; see package
 	// [github.com/segue-cluster/segue/handoff/schema/lock]. Default: no check.
 	StateLock string
+	// ChangedRoutes gives a reason for each route, RPC method or live endpoint that this release removes, or makes reject more
+	// requests, so that the gate "errors" lets it. Keys are names as in "segue rollout status", such as "POST /login". As with
+	// [Changed], an entry has no effect between two releases that both have it. Default: none.
+	ChangedRoutes map[string]string
 
 	// AutoRollout makes a deployment of this release a staged rollout. A node that joins while
 	// another release owns the shards stays unready until the rollout lets it become ready. Default: off.

@@ -32,6 +32,8 @@ type Service struct {
 	// Routes registers the service's own HTTP handlers. They are served at the address in the
 	// variable HTTP_ADDR, by default 127.0.0.1:8080. Default: no such server.
 	Routes func(n *Node, mux *http.ServeMux)
+	// ChangedRoutes is [Config.ChangedRoutes].
+	ChangedRoutes map[string]string
 }
 
 // Main runs a service as the whole program. It reads the settings with [LoadConfig], serves until
@@ -84,6 +86,7 @@ func (s *Service) config(args, environ []string) (Config, error) {
 	cfg.Release = cmp.Or(s.Release, BuildRelease())
 	cfg.Kinds = s.Kinds
 	cfg.StateLock = s.StateLock
+	cfg.ChangedRoutes = s.ChangedRoutes
 
 	if cfg.Admin == "" && cfg.Bind == DefaultBind {
 		cfg.Admin = mainAdmin

@@ -1,7 +1,12 @@
 package node
 
 import (
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
@@ -27,4 +32,16 @@ func NameRoutes(route func(*http.Request) string) func(http.Handler) http.Handle
 	}
 
 	return func(next http.Handler) http.Handler { return routestats.Name(next, route) }
+}
+
+func (c Config) validChangedRoutes() error {
+	var errs []error
+
+	for _, name := range slices.Sorted(maps.Keys(c.ChangedRoutes)) {
+		if why := c.ChangedRoutes[name]; name == "" || name != strings.TrimSpace(name) || why == "" {
+			errs = append(errs, fmt.Errorf(`ChangedRoutes has %q: %q; want a name such as "POST /login", and a reason`, name, why))
+		}
+	}
+
+	return errors.Join(errs...)
 }

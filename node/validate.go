@@ -30,7 +30,7 @@ import (
 func (c Config) Validate() error {
 	c = c.withDefaults()
 
-	errs := append([]error{c.validName(), c.validProduction()}, c.settingsErrors()...)
+	errs := append([]error{c.validName(), c.validProduction(), c.validChangedRoutes()}, c.settingsErrors()...)
 	taken := map[string]bool{}
 
 	for i := range c.Kinds {

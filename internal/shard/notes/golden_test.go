@@ -106,6 +106,7 @@ func samples() []sample {
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
 		sampleOf("retry", "retry", notes.Retry.Of(1), notes.Marker{}),
+		sampleOf("regressions", "regressions", notes.Regressions.Of(1), []admin.Regression{{Name: "route GET /a", Failures: true, Accepted: true}}),
 		sampleOf("trial", "trial", notes.Trial.Of(1), true),
 		sampleOf("restarts", "restarts", notes.Restarts, map[string]notes.Restart{"game": {Revision: 3, Release: "2.0.0", From: 1, To: 2}}),
 		sampleOf("roster", "roster", notes.Roster, []string{"shop_1.0.0@node1", "shop_1.0.1@node2"}),

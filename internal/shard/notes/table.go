@@ -24,6 +24,11 @@ var (
 	Answers = PerRollout[AnswersResult]{declare(
 		Spec{Key: "answers", Owner: "answers", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[AnswersResult]())}
 
+	// Regressions holds the entry points that failed the gate "errors", and which of them an operator has accepted. A
+	// leader of Segue 0.5.0 ignores it.
+	Regressions = PerRollout[[]admin.Regression]{declare(
+		Spec{Key: "regressions", Owner: "gates", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[[]admin.Regression]())}
+
 	// FirstStage holds the shards that a rollout moves first. A leader of Segue 0.3.0 ignores it.
 	FirstStage = PerRollout[ChosenShards]{declare(
 		Spec{Key: "first-stage", Owner: "api", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[ChosenShards]())}

@@ -34,6 +34,8 @@ type Config struct {
 	// TakesTraffic is set if the node takes clients from other nodes as the target of a rollout.
 	TakesTraffic        bool
 	GateCredentialsFile string
+	// ChangedRoutes holds the reason for each entry point that this release intends to succeed less often.
+	ChangedRoutes map[string]string
 
 	Hooks         map[admin.Hook]hooks.Action
 	HookTimeout   time.Duration
@@ -80,6 +82,7 @@ func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 
 	s.Preflight = newPreflight(&cfg.Stored, c, p)
 	s.Gates = newGates(cfg, s.Routes, c, p)
+	s.Gates.Declared = gates.Declare(cfg.ChangedRoutes, s.Preflight.Replays.Changes())
 	s.Hooks = newHooks(cfg, c)
 	s.addReadiness(cfg, c, p)
 

@@ -25,6 +25,9 @@ const (
 // the live calls of its name.
 type Waivers map[string]Waiver
 
+// Add adds a waiver, unless the name has a wider one.
+func (w Waivers) Add(name string, waiver Waiver) { w[name] = max(w[name], waiver) }
+
 // Of returns the waiver for a name in a [Reading].
 func (w Waivers) Of(name string) Waiver {
 	_, own := ParseName(name)

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -98,39 +97,6 @@ func showAnswers(r *admin.Rollout, t *ownership.Table, ro *ownership.Rollout) {
 		r.Gates, r.Ledger.Answers = append([]string{admin.GateAnswers}, r.Gates...), &e.Report
 		r.Opinions = []admin.Opinion{{Gate: admin.GateAnswers, Verdict: string(e.Report.Verdict), Why: "answers: " + e.Report.Summary}}
 	}
-}
-
-// AcceptAnswers implements [httpapi.AdminBackend].
-func (b *Backend) AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error) {
-	retry := false
-
-	err := b.writeEntry(ctx, revision, func(t *ownership.Table) (answers.Entry, error) {
-		ro, ok := t.Rollout(revision)
-		if !ok {
-			return answers.Entry{}, fmt.Errorf("rollout %d does not exist: %w", revision, segue.ErrNotFound)
-		}
-
-		e, ok := answers.EntryOf(t, ro)
-		if !ok || e.Report.Verdict != admin.AnswersFail {
-			return e, fmt.Errorf("rollout %d was not stopped by the gate answers: %w", revision, segue.ErrRefused)
-		}
-
-		err := e.Accept(r.Only)
-		retry = len(answers.Unexpected(&e.Report)) == 0
-
-		return e, err
-	})
-	if err != nil {
-		return admin.Rollout{}, err
-	}
-
-	if retry {
-		if err := b.retryRelease(ctx, revision); err != nil && !errors.Is(err, segue.ErrRefused) { // a manual rollout refuses the retry
-			return admin.Rollout{}, err
-		}
-	}
-
-	return b.rollout(ctx, revision, func(*ownership.Rollout) bool { return true })
 }
 
 // CheckAnswers evaluates the gate for a release that is deployed without a rollout, and reports

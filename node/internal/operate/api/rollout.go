@@ -59,6 +59,7 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 	}
 
 	r.Ledger.Hooks = hooks.Results(t, ro)
+	r.Ledger.Regressions = gates.Regressions(t, ro)
 	showAnswers(&r, t, ro)
 
 	if rollout.Rejected(ro) {

@@ -134,18 +134,29 @@ type Accepted map[[2]string]bool
 // Has reports whether the handler and field of a difference are in the set.
 func (a Accepted) Has(d *admin.Difference) bool { return a[[2]string{d.Handler, d.Field}] }
 
-// AcceptedFor returns the differences that were accepted in earlier attempts to roll out a release. It ignores
-// attempts that precede a completed rollout between two other releases.
-func AcceptedFor(t *ownership.Table, release string) Accepted {
-	accepted := Accepted{}
-
+// Attempts returns the rollouts to a release whose acceptances still apply: those since the last completed rollout between two
+// other releases.
+func Attempts(t *ownership.Table, release string) (list []*ownership.Rollout) {
 	for i := range slices.Backward(t.Rollouts) {
 		ro := &t.Rollouts[i]
 		if ro.Phase == ownership.Completed && ro.To != release && ro.From != release {
 			break
 		}
 
-		if e, ok := EntryOf(t, ro); ok && rollout.Target(ro) == release {
+		if rollout.Target(ro) == release {
+			list = append(list, ro)
+		}
+	}
+
+	return list
+}
+
+// AcceptedFor returns the differences that were accepted in the [Attempts] to roll out a release.
+func AcceptedFor(t *ownership.Table, release string) Accepted {
+	accepted := Accepted{}
+
+	for _, ro := range Attempts(t, release) {
+		if e, ok := EntryOf(t, ro); ok {
 			maps.Copy(accepted, e.accepted())
 		}
 	}

@@ -35,6 +35,7 @@ type Evaluator struct {
 	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
 	Counters        func() map[string]*paired.Counter // returns each handler's run counts by shard
 	Routes          *routestats.Stats
+	Declared        []Declaration
 	Meter           *resources.Meter
 	CredentialsFile string // for URL gates; "" for none
 

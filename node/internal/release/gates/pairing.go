@@ -27,6 +27,7 @@ type pairing struct {
 	unsupported bool // a member runs Segue 0.3.0 or earlier, which does not count runs by shard
 	stage       paired.Stage
 	waivers     paired.Waivers
+	declared    map[string][]Declaration // by release
 
 	mu         sync.Mutex // held by [Evaluator.Run] to change the comparison, and by other goroutines to read it
 	comparison paired.Comparison
@@ -34,7 +35,7 @@ type pairing struct {
 }
 
 func newPairing(revision segue.Revision, ask runsSource) *pairing {
-	return &pairing{revision: revision, ask: ask, last: map[segue.Incarnation]paired.Reading{}}
+	return &pairing{revision: revision, ask: ask, last: map[segue.Incarnation]paired.Reading{}, declared: map[string][]Declaration{}}
 }
 
 // usable reports whether the comparison has data of both releases. Otherwise the gates compare the releases'
@@ -72,6 +73,7 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 		history.runs.AddIncrease(nil, r.history.runs)
 		history.files = history.files.Union(r.history.files)
 		p.last[m.Inc] = r.total.runs
+		p.declared[m.Release] = r.total.declared
 	}
 
 	p.seed(history)

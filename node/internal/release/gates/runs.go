@@ -45,7 +45,8 @@ type RunsResponse struct {
 	Handlers []packedRuns `msgpack:"h"`
 	More     bool         `msgpack:"m,omitempty"`
 
-	Files routestats.Files `msgpack:"f,omitempty"` // with a history or a baseline
+	Files    routestats.Files `msgpack:"f,omitempty"` // with a history or a baseline
+	Declared []Declaration    `msgpack:"d,omitempty"` // with the runs since the start
 }
 
 type packedRuns struct {
@@ -68,6 +69,7 @@ func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse
 	switch q.Span {
 	case sinceStart:
 		r = page(ev.counters(), q, (*paired.Counter).Read)
+		r.Declared = ev.Declared
 	case recently:
 		r = page(ev.counters(), q, (*paired.Counter).Recent)
 		r.Files = ev.Routes.Files()
@@ -152,8 +154,9 @@ func (ev *Evaluator) askRuns(ctx context.Context, node segue.NodeID, q *RunsRequ
 
 // A reading holds all pages of a [RunsResponse].
 type reading struct {
-	runs  paired.Reading
-	files routestats.Files
+	runs     paired.Reading
+	files    routestats.Files
+	declared []Declaration
 }
 
 // read fetches all pages. An older Segue refuses a request with a field that it does not know, and is then asked for less.
@@ -185,7 +188,7 @@ func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest
 		}
 
 		if !r.More {
-			return reading{runs: runs, files: r.Files}, nil
+			return reading{runs: runs, files: r.Files, declared: r.Declared}, nil
 		}
 	}
 }

@@ -282,7 +282,15 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	w.readEvents(ctx)
 	c.observation.OldCrashes, c.observation.NewCrashes = w.crashes.count(ro.From, ro.Since), w.crashes.count(ro.To, ro.Since)
 
+	if p := c.evaluation.pairing; p != nil {
+		w.ev.Cluster.Table(func(t *ownership.Table) { p.waive(ro, acceptedFor(t, ro.To)) })
+	}
+
 	j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
+	if j.Verdict == gate.Fail && rollout.Judged(ro) {
+		j.Why = w.ev.offer(ctx, ro.Revision, c.evaluation.regressions(), j.Why)
+	}
+
 	if j.Verdict != c.judgement.Verdict {
 		w.ev.Log.InfoContext(ctx, "gate verdict changed", "rollout", ro.Revision, "verdict", j.Verdict.String(), "reason", j.Why)
 	}
