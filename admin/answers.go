@@ -97,12 +97,13 @@ type SampleMessage struct {
 
 // AcceptAnswersRequest is the argument of [Client.AcceptAnswers].
 type AcceptAnswersRequest struct {
-	// Only limits the acceptance to some differences, each as HANDLER or HANDLER:FIELD. Default: all.
+	// Only limits the acceptance to some differences, each as HANDLER or HANDLER:FIELD, or to some regressions, by name.
+	// Default: all.
 	Only []string `json:"only,omitempty"`
 }
 
-// AcceptAnswers accepts the differences or [Regression]s that stopped a rollout, for later rollouts to the same release. If the
-// nodes had started the rollout automatically, they start it again once no unexpected difference is left. Revision
+// AcceptAnswers accepts the differences or [Regression]s that stopped a rollout, for later rollouts to the same
+// release. If the nodes had started the rollout automatically, they start it again once all are accepted. Revision
 // 0 means the latest.
 func (c *Client) AcceptAnswers(ctx context.Context, revision segue.Revision, r AcceptAnswersRequest) (Rollout, error) {
 	return fetch[Rollout](ctx, c, http.MethodPost, "/v1/rollouts/"+revisionRef(revision)+"/accept", r)

@@ -48,6 +48,10 @@ type RolloutPolicy struct {
 	// Segue 0.4.0 refuses that gate but ignores this setting's variable, so one environment suits both versions.
 	Resources bool
 
+	// RequireData makes the rollout wait before its last stage until the gates have judged a handler or route, or an operator
+	// resumes it. It needs two stages, and the gate "errors" or "latency". Default: a rollout without traffic completes.
+	RequireData bool
+
 	// Traffic makes the clients of [Node.Serve] follow the stages of any rollout to this release, also a manual one:
 	// nodes pass requests to each other so that the release serves each stage's share, ready or not. A node that is not
 	// ready, or was rejected, passes all other clients to the release that serves. Default: off.
@@ -87,7 +91,7 @@ type RolloutHook struct {
 func (p *RolloutPolicy) policy() autorollout.Policy {
 	policy := autorollout.Policy{
 		Stages: rollout.DefaultStages(), StageTime: cmp.Or(p.StageTime, DefaultRolloutStageTime),
-		Bake: max(cmp.Or(p.Bake, DefaultRolloutBake), 0), Gates: slices.Clone(p.Gates),
+		Bake: max(cmp.Or(p.Bake, DefaultRolloutBake), 0), Gates: slices.Clone(p.Gates), RequireData: p.RequireData,
 	}
 
 	if stages, err := preflight.StagesOf(p.Stages); err == nil && len(stages) > 0 {
@@ -151,7 +155,25 @@ func (p *RolloutPolicy) validate() error {
 		}
 	}
 
-	return errors.Join(errs...)
+	return errors.Join(append(errs, p.validRequireData())...)
+}
+
+func (p *RolloutPolicy) validRequireData() error {
+	judges := p.Gates == nil || slices.ContainsFunc(p.Gates, func(text string) bool {
+		g, _ := gate.Parse(text) // validate reports the error
+
+		return g.CountsTurns()
+	})
+
+	switch {
+	case !p.RequireData:
+	case !judges:
+		return errors.New("rollout-require-data needs the gate errors or latency; add one to rollout-gates")
+	case len(p.Stages) == 1:
+		return errors.New("rollout-require-data waits before the last stage; add an earlier one to rollout-stages, as in 50,100")
+	}
+
+	return nil
 }
 
 // A namedHook is a hook with its name in the ledger and in the settings.

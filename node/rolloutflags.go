@@ -23,6 +23,8 @@ func rolloutFlags(f *flag.FlagSet, c *Config) {
 	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none; "+
 		"answers also applies without it (default errors,latency)", c.Rollout.addGates)
 	f.BoolVar(&c.Rollout.Resources, "rollout-resources", false, "add the gate resources to --rollout-gates, unless that is none or full")
+	f.BoolVar(&c.Rollout.RequireData, "rollout-require-data", false,
+		"wait for segue rollout resume before the last stage of --auto-rollout while the gates have judged no handler or route")
 	f.Func("rollout-bake",
 		"`time` for which old nodes mirror after the last stage of --auto-rollout; 0 disables mirrors (default 1m)", c.Rollout.setBake)
 	f.BoolVar(&c.Rollout.Traffic, "rollout-traffic", false,

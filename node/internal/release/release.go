@@ -161,6 +161,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 			Lifecycle: c.Lifecycle,
 			Readiness: c.Readiness,
 			Judgement: s.Gates.Judgement,
+			Judged:    s.Gates.Judged,
 			Stored:    cfg.Stored.ColdStart.Previous,
 			Log:       c.Log,
 		}

@@ -14,7 +14,7 @@ import (
 type Hold struct {
 	Reason   string
 	Rejected bool   // only an operator or another deployment can end the hold
-	Progress string // the part of Reason that the release's other nodes should show
+	Progress string // the part of Reason that other nodes should show
 }
 
 func (h Hold) err() error {

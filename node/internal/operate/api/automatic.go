@@ -87,3 +87,22 @@ func (b *Backend) retryRelease(ctx context.Context, revision segue.Revision) err
 
 	return notes.Retry.Of(revision).Set(ctx, b.Cluster, notes.Marker{})
 }
+
+// awaited returns what the new nodes of an automatic rollout need before they start its last stage, or "".
+func (b *Backend) awaited(ro *admin.RolloutSummary) (text string) {
+	if !ro.Automatic || ro.Phase != admin.Gating || ro.Stage+1 != len(ro.Stages) {
+		return ""
+	}
+
+	profiles := b.Cluster.Restricted()
+
+	b.Cluster.Table(func(t *ownership.Table) {
+		for id, p := range t.WithProfiles(profiles).Profiles {
+			if t.Members[id].Release == ro.To {
+				text = max(text, p.Preparing)
+			}
+		}
+	})
+
+	return text
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -36,7 +37,7 @@ func (b *Backend) Rollouts() []admin.Rollout {
 		list[i].Measurements = b.Gates.Measurements(list[i].Revision)
 
 		if !list[i].Phase.Ended() {
-			list[i].Message = b.Unblock.Explain(list[i].Message)
+			list[i].Message = b.Unblock.Explain(cmp.Or(b.awaited(&list[i].RolloutSummary), list[i].Message))
 		}
 	}
 

@@ -22,6 +22,8 @@ type View struct {
 	Self      segue.NodeID
 	Policy    Policy
 	Judgement rollout.Judgement
+	// Judged is set if the gates of the active rollout have judged an entry point.
+	Judged bool
 	// Stored is the other release that last served the stored state, if none of its nodes was running when this
 	// node started. Otherwise it is empty.
 	Stored string
@@ -266,6 +268,12 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	// If release ro.From has no hosts, there is nothing to roll back to. Shards that a third release still owns
 	// then move without waiting for the stage to pass.
 	if ok, why := v.passed(ro, auto); !ok && hosts(t, ro.From) > 0 {
+		if v.lacksData(ro) && v.InPhase.Milliseconds() >= auto.StageTime {
+			why = fmt.Sprint("the gates have judged no handler or route; send traffic, or continue with: segue rollout resume ", ro.Revision)
+
+			return Decision{Hold: readiness.Hold{Reason: withProgress(stage, why), Progress: why}}
+		}
+
 		return hold(Wait, "%s: %s", stage, why)
 	}
 
@@ -274,6 +282,11 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	}
 
 	return hold(NextStage, "%s", stage)
+}
+
+// lacksData reports whether the last stage is next, and must wait for traffic or an operator.
+func (v *View) lacksData(ro *ownership.Rollout) bool {
+	return v.Policy.RequireData && !v.Judged && len(ro.Gates) > 0 && ro.Stage+2 == len(ro.Stages)
 }
 
 // passed reports whether the current stage has passed, and if not, why.
@@ -292,6 +305,7 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 	added := ro.Stage > 0 && !slices.Contains(v.Policy.Stages, ro.Stages[ro.Stage])
 
 	switch {
+	case v.lacksData(ro):
 	case j.Fixes, j.Verdict == gate.Pass && (added || v.InPhase >= wait):
 		return true, ""
 	case j.Verdict != gate.Pass && !idle(&j):

@@ -47,6 +47,7 @@ type Driver struct {
 	Readiness *readiness.Latch
 	Backend   Backend
 	Judgement func() rollout.Judgement
+	Judged    func(segue.Revision) bool  // returns [View].Judged
 	Stored    func() string              // returns [View].Stored; optional
 	Explain   func(reason string) string // adds to a reason anything that keeps shards from moving
 	Log       *slog.Logger
@@ -130,7 +131,7 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 
 	return Decide(&View{
 		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled, Stored: d.stored(),
-		InPhase: d.phase.observe(phase), UnderLeader: time.Since(d.leader.since),
+		InPhase: d.phase.observe(phase), UnderLeader: time.Since(d.leader.since), Judged: d.Judged(phase.revision),
 	})
 }
 

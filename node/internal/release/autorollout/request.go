@@ -18,6 +18,8 @@ type Policy struct {
 	StageTime time.Duration
 	Bake      time.Duration // 0 for no bake
 	Gates     []string
+	// RequireData keeps the last stage from starting while the gates have judged no entry point.
+	RequireData bool
 }
 
 // Request returns the rollout to a release. If that is the release which the last rollout

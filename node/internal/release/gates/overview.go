@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 )
@@ -103,6 +104,19 @@ func (e *evaluation) judgeEntry(s *paired.Summary) judgedEntry {
 	}
 
 	return j
+}
+
+// Judged reports whether the gates of a rollout have judged an entry point. Beside an older Segue, only a pass shows that.
+func (ev *Evaluator) Judged(revision segue.Revision) (judged bool) {
+	ev.read(revision, func(r *record) {
+		judged = r.judgement.Verdict == gate.Pass
+
+		if o := r.series.last.totals.Overview; o != nil && o.Coverage != "" {
+			judged = o.Judged > 0
+		}
+	})
+
+	return judged
 }
 
 // Measurements returns the entry points and resources of a rollout, or nil if this node has seen none.
