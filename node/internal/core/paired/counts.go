@@ -65,6 +65,8 @@ func (c Counts) share(s selection) float64 {
 	return min(c.count(s)/c[runs], 1)
 }
 
+func (c Counts) proportion(s selection) proportion { return proportion{c.share(s), c.Runs()} }
+
 // outcomes selects the outcomes that any of the runs had.
 func (c Counts) outcomes() (s selection) {
 	for o := Failed; o < outcomes; o++ {

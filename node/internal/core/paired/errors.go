@@ -6,11 +6,6 @@ import (
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
-const (
-	minStreak  = 10 // this many runs without a success are no accident of one caller
-	minOverdue = 2  // takes the place of minEvents when no further runs can be awaited
-)
-
 // A Waiver says which part of a fall in successes is intended. None covers panics, hung turns or latency.
 type Waiver uint8
 
@@ -65,7 +60,7 @@ func (c *Comparison) Errors(limit float64, waivers Waivers) Findings {
 
 		m.next |= undecided & m.former
 
-		return e.describe(t.orWorse(e.neverSucceeded(m, c.stage.Overdue, env)))
+		return e.describe(t.orWorse(e.judgeFew(m, c.stage.Overdue, env)))
 	})
 }
 
@@ -83,79 +78,6 @@ func (e *entry) searchRejections(m measure, env surroundings) test {
 	}
 
 	return e.search(&e.byClient, []measure{m}, env)
-}
-
-// overall returns a result that rests on all runs of both releases.
-func (e *entry) overall(status Status, m measure) test {
-	return test{status: status, measure: m, seen: e.seen(), next: e.seen(), former: e.byKey.pooled}
-}
-
-// neverSucceeded examines an entry point that has had only bad runs on the new release, however few. It is suspect, unless the
-// old release fails too. Once the wait for further runs is overdue, the exact test decides.
-func (e *entry) neverSucceeded(m measure, overdue bool, env surroundings) test {
-	h, seen := &e.byKey, e.seen()
-	if e.added() { // its rejections may be its purpose
-		m.next = failures
-	}
-
-	bad, failed := seen.count(m.next), seen.count(failures)
-
-	switch {
-	case bad == 0, seen.without(m.former) > 0:
-		return test{}
-	case failed >= minStreak && !h.occurred.has(Failed):
-		return e.overall(Proven, m)
-	case h.pooled.share(m.former) > majority, h.periods[whole].both.expected.share(m.former) > majority,
-		h.control.disturbance(m.former).rejected > majority, failed > 0 && env.outage().failed > 0:
-		return test{}
-	}
-
-	callers := perGroup(e.byClient.periods[whole].shards, m.next).n
-	if e.class == Handler {
-		callers = perGroup(h.periods[whole].shards, m.next).n
-	}
-
-	unlikely := chance(proportion{1, bad}, proportion{h.pooled.share(m.former), h.pooled.Runs()}) <= errorIfEqual
-	if overdue && unlikely && (failed >= minOverdue || callers > minOverdue || bad >= minStreak) {
-		return e.overall(Final, m)
-	}
-
-	return e.overall(Doubtful, m)
-}
-
-// failingTogether pools the entry points of each class that never failed on the old release, because each may run too rarely for
-// a test of its own. If their failures are significant, it returns the one with the most.
-func (c *Comparison) failingTogether(limit float64, waivers Waivers) (worst [classes]*entry) {
-	var former, next [classes]Counts
-
-	for _, e := range c.sorted {
-		h := &e.byKey
-		failed := h.total.count(failures)
-
-		// The old release may have counted the requests of an added route, and their failures, under another name.
-		if h.occurred.has(Failed) || waivers.Of(e.name) == WaiveFailures || (e.class != Handler && e.added()) {
-			continue
-		}
-
-		if w := worst[e.class]; w == nil || failed > w.byKey.total.count(failures) {
-			worst[e.class] = e
-		}
-
-		if !e.added() {
-			failed = min(failed, minEvents-1) // from minEvents on, it is tested alone
-		}
-
-		former[e.class] = former[e.class].plus(h.pooled, 1)
-		next[e.class] = next[e.class].plus(Counts{runs: h.total.Runs(), Failed: failed}, 1)
-	}
-
-	for class, n := range next {
-		if n.count(failures) < minEvents || strength(proportion{n.share(failures), n.Runs()}, proportion{0, former[class].Runs()}, 0, limit) < 1 {
-			worst[class] = nil
-		}
-	}
-
-	return worst
 }
 
 // symptoms holds the words that precede the number of bad runs.

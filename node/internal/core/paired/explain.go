@@ -1,19 +1,24 @@
 package paired
 
+import "math"
+
 // Callers decide whether a request is rejected, and the requests of one caller are not independent. This file rules out the
 // callers as the cause of a fall in successes.
 
 const (
 	// Without a control, the share of successful requests may fall by this much, as when many sessions expire together.
 	drift = 0.25
+	// A larger fall must then last for this many samples.
+	driftSamples = 15
 	// Without counts by client, it may fall by this much.
 	coarseDrift = 0.5
 
 	minGroups  = 4       // fewer groups of clients prove nothing, unless the entry point has no others
 	mostGroups = 2.0 / 3 // the share of the groups from which a regression is general
+	multiplied = 8       // the factor by which the share of bad runs must grow for groups to count as a whole
 
-	extraTraffic  = 1.25 // the factor from which traffic has surged
-	keptSuccesses = 0.75 // the factor by which successes may fall with the ordinary traffic
+	extraTraffic  = 1.25 // the factor by which runs must exceed the usual successes to be a surge
+	keptSuccesses = 0.5  // the factor by which successes may fall with the ordinary traffic
 )
 
 // callersExplain reports whether the callers, rather than the release, may have caused the rejections in a period.
@@ -25,7 +30,7 @@ func (e *entry) callersExplain(h *series, which span, m measure, controlled bool
 		return true
 	case h.strata != ofClients:
 		return false
-	case !h.widespread(p, m), e.lasting && mostSucceed(p.shards, m.next):
+	case h.spread(p.shards, p.control, m) < 1, e.lasting && mostSucceed(p.shards, m.next):
 		return true
 	case controlled:
 		return false
@@ -55,22 +60,66 @@ func (h *series) additional(p *period, m measure) bool {
 	expected, successes := keptSuccesses*scale*earlier.without(m.former), p.both.actual.without(m.former)
 	fewer := successes < expected && (expected-successes)*(expected-successes) > 9*expected // three standard deviations
 
-	return p.traffic() > extraTraffic*scale*earlier.Runs() && !fewer
+	return p.traffic() > extraTraffic*scale*earlier.without(m.former) && !fewer
 }
 
-// widespread reports whether a regression concerns many clients. Either it is significant when each group of clients counts as
-// one run, or most of the groups that had successes are worse.
-func (h *series) widespread(p *period, m measure) bool {
-	next, former, control := perGroup(p.shards, m.next), perGroup(h.baseline, m.former), perGroup(p.control, m.former)
-	disturbed := control.share > former.share+m.limit
-
-	if next.share*next.n >= minGroups && chance(next, former) <= errorIfEqual && (!disturbed || chance(next, control) <= errorIfEqual) {
-		return true
+// againstControl returns the evidence that the new release was worse than the control in a period, where 1 is significant.
+func (h *series) againstControl(p *period, m measure) float64 {
+	evidence := p.concurrent.strength(m)
+	if h.strata != ofClients || evidence == 0 {
+		return evidence
 	}
 
+	return min(evidence, h.spread(p.shards.Since(h.periods[solo].shards), p.control, m))
+}
+
+// spread returns the evidence that a regression concerns many clients, where 1 is significant.
+func (h *series) spread(next, control Shards, m measure) float64 {
+	if h.mostAreWorse(next, control, m) {
+		return 1
+	}
+
+	evidence := groupEvidence(next, h.baseline, m)
+	if perGroup(control, m.former).share > perGroup(h.baseline, m.former).share {
+		return min(evidence, groupEvidence(next, control, m))
+	}
+
+	return evidence
+}
+
+// groupEvidence applies the exact test with each group of clients as one run. That run is bad by the group's share of bad runs.
+// If bad runs have multiplied, it is bad as a whole where they are frequent, because each client may have successes too.
+func groupEvidence(next, former Shards, m measure) float64 {
+	a, b := perGroup(next, m.next), perGroup(former, m.former)
+
+	if frequent := a.share / 2; a.share > multiplied*b.share {
+		a.share, b.share = exceeding(next, m.next, frequent)/a.n, exceeding(former, m.former, frequent)/max(b.n, 1)
+	}
+
+	if math.Round(a.share*a.n) < minGroups {
+		return 0
+	}
+
+	return math.Log(chance(a, b)) / math.Log(errorIfEqual)
+}
+
+// exceeding counts the groups in which the selected runs exceed a share.
+func exceeding(groups Shards, s selection, share float64) (n float64) {
+	for _, c := range groups {
+		if c.share(s) > share {
+			n++
+		}
+	}
+
+	return n
+}
+
+// mostAreWorse reports whether most of the groups that had successes on the old release are worse on the new one.
+func (h *series) mostAreWorse(next, control Shards, m measure) bool {
 	var known, moved, worse float64
 
-	margin := max(next.share-former.share, m.limit)/2 + max(control.share-former.share, 0)
+	usual := perGroup(h.baseline, m.former).share
+	margin := max(perGroup(next, m.next).share-usual, m.limit)/2 + max(perGroup(control, m.former).share-usual, 0)
 
 	for group, before := range h.baseline {
 		if before.without(m.former) == 0 {
@@ -79,7 +128,7 @@ func (h *series) widespread(p *period, m measure) bool {
 
 		known++
 
-		if now := p.shards.at(group); now.Runs() > 0 {
+		if now := next.at(group); now.Runs() > 0 {
 			moved++
 
 			if now.share(m.next) > before.share(m.former)+margin {

@@ -14,7 +14,7 @@ type Status uint8
 // The results, by severity.
 const (
 	None      Status = iota
-	Doubtful         // no run has succeeded, but the runs are too few, or from too few callers
+	Doubtful         // the bad runs are too few, or from too few callers
 	Suspected        // the next samples will confirm or refute it
 	Proven
 	Final // proven, and no later sample can refute it

@@ -142,6 +142,8 @@ func TestHandlersWithFewRuns(t *testing.T) {
 	}{
 		"five failures":              {1, Counts{40}, Counts{5, 5}, Proven},
 		"four failures":              {1, Counts{40}, Counts{4, 4}, Doubtful},
+		"four failures in eight":     {1, Counts{40}, Counts{8, 4}, Doubtful},
+		"one failure in eight":       {1, Counts{40}, Counts{8, 1}, None},
 		"two failures in each":       {5, Counts{40}, Counts{2, 2}, Proven},
 		"it has always failed":       {1, Counts{3, 3}, Counts{500, 500}, None},
 		"a new handler always fails": {1, nil, Counts{10, 10}, Proven},

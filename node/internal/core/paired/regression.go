@@ -109,24 +109,29 @@ func (h *series) match(p *period, m measure, omit []int) (next, former mixture) 
 // shares, a passing stall, and a change in the traffic of a few keys or clients.
 func (e *entry) confirm(h *series, which span, m measure, next, former *mixture, env surroundings) Status {
 	p, alone := h.periods[which], h.periods[solo]
-	against := p.concurrent.strength(m)
+	against := h.againstControl(p, m)
 
 	controlled := against >= 1
 	if !controlled && (alone.samples == 0 || !p.concurrent.calm(m)) {
 		return None
 	}
 
-	m = h.loosen(m, against, env)
-	mustPersist := m.timed() || (h.strata == ofClients && against < partialStrength)
+	m = h.loosen(m, controlled, env)
+
+	mayDrift := h.strata == ofClients && against < partialStrength
+	if mayDrift {
+		m.allowance += drift * (1 - h.pooled.share(m.former))
+	}
 
 	switch {
 	case m.strength(next, former) < 1, p.shards.Total().count(m.next) < minEvents:
 	case h.redistributed(p, m):
-	case mustPersist && !h.next.persists(m):
+	case (m.timed() || mayDrift) && !h.next.persists(m):
 	case !controlled && p.samples > alone.samples && !h.supports(alone, m, nil):
 	case h.strata != ofClients && !h.supports(p, m, h.outliers(p, m)):
 	case m.rejects() && e.callersExplain(h, which, m, controlled):
-	case m.timed() && len(h.next) < slowParts, !controlled && !env.alone && alone.samples < controlPatience:
+	case m.timed() && len(h.next) < slowParts, mayDrift && p.samples < driftSamples,
+		!controlled && !env.alone && alone.samples < controlPatience:
 		return Suspected
 	default:
 		return Proven
@@ -135,8 +140,8 @@ func (e *entry) confirm(h *series, which span, m measure, next, former *mixture,
 	return None
 }
 
-// loosen raises the limits of a measure by the control's last disturbance, given the evidence against the control.
-func (h *series) loosen(m measure, against float64, env surroundings) measure {
+// loosen raises the limits of a measure by the control's last disturbance.
+func (h *series) loosen(m measure, controlled bool, env surroundings) measure {
 	unsuccessful := rejections
 	if m.rejects() {
 		unsuccessful = m.former
@@ -152,15 +157,11 @@ func (h *series) loosen(m measure, against float64, env surroundings) measure {
 	}
 
 	switch {
-	case against >= 1:
+	case controlled:
 	case m.next == failures:
 		m.allowance += disturbanceFactor * d.failed
 	default:
 		m.allowance += disturbanceFactor * max(d.failed, d.rejected)
-	}
-
-	if h.strata == ofClients && against < partialStrength {
-		m.allowance += drift * (1 - h.pooled.share(m.former))
 	}
 
 	return m

@@ -1,0 +1,103 @@
+package paired
+
+// This file judges the entry points that have too few runs for the sequential test.
+
+const (
+	minStreak  = 10 // this many runs without a success are no accident of one caller
+	minOverdue = 2  // takes the place of minEvents when no further runs can be awaited
+
+	doubtful = 0.01 // the chance of some bad runs below which further runs are worth waiting for
+)
+
+// overall returns a result that rests on all runs of both releases.
+func (e *entry) overall(status Status, m measure) test {
+	return test{status: status, measure: m, seen: e.seen(), next: e.seen(), former: e.byKey.pooled}
+}
+
+// judgeFew doubts an entry point that has had no success on the new release, or an unlikely number of bad runs among few. Once
+// the wait for further runs is overdue, the exact test decides on one without a success.
+func (e *entry) judgeFew(m measure, overdue bool, env surroundings) test {
+	h, seen := &e.byKey, e.seen()
+	if e.added() { // its rejections may be its purpose
+		m.next = failures
+	}
+
+	bad, failed, works := seen.count(m.next), seen.count(failures), seen.without(m.former) > 0
+
+	switch {
+	case bad == 0, works && seen.Runs() >= smallSample, m.excess(seen, h.pooled) <= m.limit:
+		return test{}
+	case !works && failed >= minStreak && !h.occurred.has(Failed):
+		return e.overall(Proven, m)
+	case e.failedBefore(m), failed > 0 && env.outage().failed > 0:
+		return test{}
+	}
+
+	groups := &e.byClient
+	if e.class == Handler || e.coarse() {
+		groups = h
+	}
+
+	callers := perGroup(groups.periods[whole].shards, m.next)
+	old := Counts(nil).plus(h.pooled, 1).plus(e.control, 1)
+
+	if works && (bad < minOverdue || min(chance(seen.proportion(failures), old.proportion(failures)),
+		chance(callers, perGroup(groups.baseline, m.former))) > doubtful) {
+		return test{}
+	}
+
+	// Repeated requests must not make up for a baseline of one or two.
+	unlikely := chance(proportion{1, min(bad, max(h.pooled.Runs(), minStreak))}, h.pooled.proportion(m.former)) <= errorIfEqual
+
+	if !works && overdue && unlikely && (failed >= minOverdue || callers.n > minOverdue || bad >= minStreak) {
+		return e.overall(Final, m)
+	}
+
+	return e.overall(Doubtful, m)
+}
+
+// failedBefore reports whether most runs were bad on the old release too, before or during the rollout.
+func (e *entry) failedBefore(m measure) bool {
+	h := &e.byKey
+	if e.class == Handler || e.coarse() {
+		return max(h.pooled.share(m.former), h.next.sum().expected.share(m.former), h.control.disturbance(m.former).rejected) > majority
+	}
+
+	return max(perGroup(e.byClient.baseline, m.former).share, perGroup(e.byClient.periods[whole].control, m.former).share,
+		h.control.disturbance(failures).failed) > majority
+}
+
+// failingTogether pools the entry points of each class that never failed on the old release, because each may run too rarely for
+// a test of its own. If their failures are significant, it returns the one with the most.
+func (c *Comparison) failingTogether(limit float64, waivers Waivers) (worst [classes]*entry) {
+	var former, next [classes]Counts
+
+	for _, e := range c.sorted {
+		h := &e.byKey
+		failed := h.total.count(failures)
+
+		// The old release may have counted the requests of an added route, and their failures, under another name.
+		if h.occurred.has(Failed) || waivers.Of(e.name) == WaiveFailures || (e.class != Handler && e.added()) {
+			continue
+		}
+
+		if w := worst[e.class]; w == nil || failed > w.byKey.total.count(failures) {
+			worst[e.class] = e
+		}
+
+		if !e.added() {
+			failed = min(failed, minEvents-1) // from minEvents on, it is tested alone
+		}
+
+		former[e.class] = former[e.class].plus(h.pooled, 1)
+		next[e.class] = next[e.class].plus(Counts{runs: h.total.Runs(), Failed: failed}, 1)
+	}
+
+	for class, n := range next {
+		if n.count(failures) < minEvents || strength(n.proportion(failures), former[class].proportion(failures), 0, limit) < 1 {
+			worst[class] = nil
+		}
+	}
+
+	return worst
+}
