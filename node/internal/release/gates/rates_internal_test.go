@@ -245,15 +245,22 @@ func TestRates(t *testing.T) {
 				}
 			}
 
-			t.Logf("%d of %d were rolled back", len(times), n)
-
-			if len(times) > 0 {
-				t.Logf("the median time was %d s", slices.Sorted(slices.Values(times))[len(times)/2])
-			}
-
-			if share := float64(len(times)) / float64(n); share < tt.least || share > tt.most {
-				t.Errorf("the share is %.4f, want %v to %v", share, tt.least, tt.most)
-			}
+			checkRate(t, times, n, tt.least, tt.most)
 		})
+	}
+}
+
+// checkRate checks the share of n rollouts that were rolled back, given the time of each rollback.
+func checkRate(t *testing.T, times []int, n int, least, most float64) {
+	t.Helper()
+
+	t.Logf("%d of %d were rolled back", len(times), n)
+
+	if len(times) > 0 {
+		t.Logf("the median time was %d s", slices.Sorted(slices.Values(times))[len(times)/2])
+	}
+
+	if share := float64(len(times)) / float64(n); share < least || share > most {
+		t.Errorf("the share is %.4f, want %v to %v", share, least, most)
 	}
 }
