@@ -230,6 +230,10 @@ tutorial: ## run the tutorial, the production guide and segue dev outside the ch
 gates: ## test gates against Prometheus and beside the released version, and search all output for secrets; needs prometheus and postgresql
 	$(GO) test -tags e2e,prometheus -count=1 -timeout=10m -v ./test/process/gates
 
+.PHONY: routers
+routers: ## test the gates behind chi, gin, echo, gorilla, grpc-go and Connect
+	$(EXTERNAL) test -tags e2e -count=1 -timeout=10m -parallel=8 ./routers
+
 browser: ## test live pages and the dashboard in headless Chromium; needs nginx; SCREENSHOT=FILE and SCREENSHOTS=DIR save their pages
 	$(EXTERNAL) test -tags browser -count=1 -timeout=7m -v ./browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
 	  $(if $(SCREENSHOTS),-screenshots $(abspath $(SCREENSHOTS)))
