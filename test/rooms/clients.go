@@ -50,10 +50,14 @@ func (c *clients) locked(f func()) {
 	f()
 }
 
-func (c *clients) url(room int, rest string) string {
+func (c *clients) origin() string {
 	backends := *c.backends.Load()
 
-	return fmt.Sprintf("http://%s/rooms/%d%s", backends[rand.N(len(backends))], room, rest)
+	return "http://" + backends[rand.N(len(backends))]
+}
+
+func (c *clients) url(room int, rest string) string {
+	return fmt.Sprint(c.origin(), "/rooms/", room, rest)
 }
 
 func addressOf(user int) string { return fmt.Sprint("192.0.2.", user) }
@@ -92,6 +96,9 @@ func (c *clients) act(ctx context.Context, user, room, step int) {
 	case step%50 == 0:
 		_, err := fleet.Post(ctx, c.http, c.url(room, "/votes"), "", "X-Forwarded-For", addressOf(user))
 		c.note(ctx, err)
+	case step%10 == 2:
+		c.visit(ctx, user, room)
+		c.say(ctx, user, room, fmt.Sprint(user, "-", step))
 	case step%10 == 1:
 		_, err := c.read(ctx, user, room)
 		c.note(ctx, err)

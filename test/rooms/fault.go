@@ -19,12 +19,24 @@ const (
 	WrongConversion Fault = "conversion" // a reversible step has the wrong factor
 )
 
+// These are faults of the website that cause no status 500.
+const (
+	Lockout       Fault = "lockout"   // live.Config.Authorize refuses every page
+	UnexposedCall Fault = "unexposed" // live.Config.Expose lacks a call
+	MissingScript Fault = "script"    // the page names a version of its script that no release has
+	RefusedLogin  Fault = "login"     // a rare route answers with status 401
+	LostRoute     Fault = "lost"      // that route is not registered
+	EmptyPage     Fault = "empty"     // the page has no content
+	BrokenRPC     Fault = "rpc"       // a method ends with the grpc-status INTERNAL
+)
+
 // ClientFaults are those that show only to clients of the service's own routes.
 func ClientFaults() []Fault { return []Fault{BrokenRoute, BrokenUpgrade, SocketPanic} }
 
 // Faults returns all faults.
 func Faults() []Fault {
-	return append(ClientFaults(), RarePanic, Deadlock, MemoryLeak, GoroutineLeak, BusyLoop, WrongConversion)
+	return append(ClientFaults(), RarePanic, Deadlock, MemoryLeak, GoroutineLeak, BusyLoop, WrongConversion,
+		Lockout, UnexposedCall, MissingScript, RefusedLogin, LostRoute, EmptyPage, BrokenRPC)
 }
 
 // evidence holds a pattern for the reason of each fault's rollback, so that a false alarm does not pass for a detection.
@@ -39,6 +51,13 @@ var evidence = map[Fault]string{
 	GoroutineLeak:   `resources.*goroutines`,
 	BusyLoop:        `resources.*CPU`,
 	WrongConversion: `answers`,
+	Lockout:         `errors: live room.read rejected`,
+	UnexposedCall:   `errors: live room.read was missing`,
+	MissingScript:   `errors: route GET /assets/`,
+	RefusedLogin:    `errors: route POST /login rejected`,
+	LostRoute:       `errors: route POST /login was missing`,
+	EmptyPage:       `errors: route GET /.* empty`,
+	BrokenRPC:       `errors: rpc /rooms.Directory/List failed`,
 }
 
 // A Release is one deployment of the service.

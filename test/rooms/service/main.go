@@ -131,6 +131,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 		respond(w, all.Lines, err)
 	})
 	mux.HandleFunc("GET /rooms/{room}/live", func(w http.ResponseWriter, r *http.Request) { serveSocket(n, w, r) })
+	website(n, mux)
 }
 
 func respond(w http.ResponseWriter, lines []string, err error) {
