@@ -61,7 +61,7 @@ type RouteStats struct {
 	Rejected uint64  `json:"rejected"` // with a 4xx status, a refusal or a declared error
 	P90MS    float64 `json:"p90_ms"`   // upper bound of the time until a successful response begins; 0 without any
 
-	// Unusual counts the empty, redirected and unanswered requests, if the old release rarely or never has such.
+	// Unusual counts the empty, redirected, defective and missing responses, if the old release rarely or never has such.
 	Unusual uint64 `json:"unusual,omitempty"`
 }
 

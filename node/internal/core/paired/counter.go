@@ -79,7 +79,7 @@ func (c *Counter) count(shard segue.ShardID, o Outcome, text *string) {
 
 		return
 	case text == nil:
-	case o == Failed:
+	case o == Failed, o == Defective:
 		c.failure.Store(text)
 	default:
 		c.rejection.Store(text)

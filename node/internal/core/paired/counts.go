@@ -161,7 +161,7 @@ func (r Reading) AddIncrease(earlier, later Reading) {
 		sum, increase := r[name], now.Shards.Since(earlier[name].Shards)
 		total := increase.Total()
 
-		if total.count(failures) > 0 {
+		if total.count(breakages) > 0 {
 			sum.Failure = now.Failure
 		}
 

@@ -64,7 +64,7 @@ func (e *entry) coarse() bool {
 }
 
 // unusual selects the forms of response that are no successes of this entry point: those that the old release never has, and
-// those that have turned from the exception into the rule.
+// those that have turned from the exception into the rule. For a defect, it suffices that it was the exception.
 func (e *entry) unusual() (forms selection) {
 	if e.coarse() || e.byKey.pooled.without(failures|rejections) == 0 {
 		return 0
@@ -73,7 +73,7 @@ func (e *entry) unusual() (forms selection) {
 	for o := Empty; o < outcomes; o++ {
 		exception := e.byKey.pooled.count(only(o)) < majority*e.byKey.pooled.without(failures|rejections)
 
-		if !e.byKey.occurred.has(o) || (exception && e.byKey.total.share(only(o)) > majority) {
+		if !e.byKey.occurred.has(o) || (exception && (o == Defective || e.byKey.total.share(only(o)) > majority)) {
 			forms |= only(o)
 		}
 	}

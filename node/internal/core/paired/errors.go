@@ -41,7 +41,8 @@ func (c *Comparison) Errors(limit float64, waivers Waivers) Findings {
 		}
 
 		// Failures are also tested alone, because no caller explains them, and the noise of rejections could hide them.
-		m := measure{next: failures, former: failures, limit: limit}
+		faulty := e.unsuccessful() & breakages
+		m := measure{next: faulty, former: faulty, limit: limit}
 		t := e.search(&e.byKey, []measure{m}, env)
 
 		if t.status < Proven && joint[e.class] == e {
@@ -60,7 +61,7 @@ func (c *Comparison) Errors(limit float64, waivers Waivers) Findings {
 
 		m.next |= undecided & m.former
 
-		return e.describe(t.orWorse(e.judgeFew(m, c.stage.Overdue, env)))
+		return e.describe(t.orWorse(e.judgeFew(m, env)))
 	})
 }
 
@@ -90,6 +91,7 @@ var symptoms = [outcomes]string{
 	Empty:      "had an empty response to",
 	Redirected: "redirected",
 	Unanswered: "did not answer",
+	Defective:  "had a defective response to",
 }
 
 // describe words the result of a test by the outcome whose share has risen most.
@@ -115,7 +117,7 @@ func (e *entry) describe(t test) Finding {
 	}
 
 	sample := e.rejection
-	if main == Failed {
+	if main == Failed || main == Defective {
 		f.Cause, sample = Failures, e.failure
 	}
 
@@ -123,7 +125,7 @@ func (e *entry) describe(t test) Finding {
 		f.Cause, sample = Panics, e.faults.Panic
 	}
 
-	if sample != "" && !main.Timed() {
+	if sample != "" && (!main.Timed() || main == Defective) {
 		f.Why += fmt.Sprintf(": %q", sample)
 	}
 

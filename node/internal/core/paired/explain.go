@@ -1,6 +1,9 @@
 package paired
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Callers decide whether a request is rejected, and the requests of one caller are not independent. This file rules out the
 // callers as the cause of a fall in successes.
@@ -22,11 +25,11 @@ const (
 )
 
 // callersExplain reports whether the callers, rather than the release, may have caused the rejections in a period.
-func (e *entry) callersExplain(h *series, which span, m measure, controlled bool) bool {
+func (e *entry) callersExplain(h *series, which span, m measure, controlled, overdue bool) bool {
 	p := h.periods[which]
 
 	switch {
-	case !controlled && h.additional(p, m):
+	case !controlled && h.additional(p, m, overdue):
 		return true
 	case h.strata != ofClients:
 		return false
@@ -44,7 +47,8 @@ func (e *entry) callersExplain(h *series, which span, m measure, controlled bool
 }
 
 // additional reports whether the bad runs came on top of the usual successes, as those of a scan do, rather than in their place.
-func (h *series) additional(p *period, m measure) bool {
+// That is presumed while a fall in successes may be chance, unless the wait for more data is overdue.
+func (h *series) additional(p *period, m measure, overdue bool) bool {
 	if alone := h.periods[solo]; alone.samples < p.samples {
 		p = alone
 	}
@@ -52,13 +56,13 @@ func (h *series) additional(p *period, m measure) bool {
 	earlier := Counts(nil).plus(h.periods[whole].both.actual, 1).plus(h.periods[solo].both.actual, -1)
 	samples := h.periods[whole].samples - h.periods[solo].samples
 
-	if samples < controlPatience || p.samples == 0 {
+	if samples < controlPatience || p.both.actual.count(rejections) <= majority*p.both.actual.count(m.former) {
 		return false
 	}
 
 	scale := float64(p.samples) / float64(samples)
 	expected, successes := keptSuccesses*scale*earlier.without(m.former), p.both.actual.without(m.former)
-	fewer := successes < expected && (expected-successes)*(expected-successes) > 9*expected // three standard deviations
+	fewer := successes < expected && (overdue || expected-successes > 3*math.Sqrt(expected))
 
 	return p.traffic() > extraTraffic*scale*earlier.without(m.former) && !fewer
 }
@@ -70,7 +74,15 @@ func (h *series) againstControl(p *period, m measure) float64 {
 		return evidence
 	}
 
-	return min(evidence, h.spread(p.shards.Since(h.periods[solo].shards), p.control, m))
+	moved, unmoved := p.shards.Since(h.periods[solo].shards), slices.Clone(p.control)
+
+	for group := range unmoved {
+		if moved.at(group).Runs() > 0 { // its runs on the old release are of an earlier stage
+			unmoved[group] = nil
+		}
+	}
+
+	return min(evidence, h.spread(moved, unmoved, m))
 }
 
 // spread returns the evidence that a regression concerns many clients, where 1 is significant.
@@ -119,7 +131,7 @@ func (h *series) mostAreWorse(next, control Shards, m measure) bool {
 	var known, moved, worse float64
 
 	usual := perGroup(h.baseline, m.former).share
-	margin := max(perGroup(next, m.next).share-usual, m.limit)/2 + max(perGroup(control, m.former).share-usual, 0)
+	margin := max(perGroup(next, m.next).share-usual, m.limit)/2 + disturbanceFactor*max(perGroup(control, m.former).share-usual, 0)
 
 	for group, before := range h.baseline {
 		if before.without(m.former) == 0 {

@@ -16,7 +16,7 @@ func (e *entry) overall(status Status, m measure) test {
 
 // judgeFew doubts an entry point that has had no success on the new release, or an unlikely number of bad runs among few. Once
 // the wait for further runs is overdue, the exact test decides on one without a success.
-func (e *entry) judgeFew(m measure, overdue bool, env surroundings) test {
+func (e *entry) judgeFew(m measure, env surroundings) test {
 	h, seen := &e.byKey, e.seen()
 	if e.added() { // its rejections may be its purpose
 		m.next = failures
@@ -25,35 +25,64 @@ func (e *entry) judgeFew(m measure, overdue bool, env surroundings) test {
 	bad, failed, works := seen.count(m.next), seen.count(failures), seen.without(m.former) > 0
 
 	switch {
-	case bad == 0, works && seen.Runs() >= smallSample, m.excess(seen, h.pooled) <= m.limit:
+	case bad == 0, m.excess(seen, h.pooled) <= m.limit:
 		return test{}
 	case !works && failed >= minStreak && !h.occurred.has(Failed):
 		return e.overall(Proven, m)
 	case e.failedBefore(m), failed > 0 && env.outage().failed > 0:
 		return test{}
-	}
-
-	groups := &e.byClient
-	if e.class == Handler || e.coarse() {
-		groups = h
-	}
-
-	callers := perGroup(groups.periods[whole].shards, m.next)
-	old := Counts(nil).plus(h.pooled, 1).plus(e.control, 1)
-
-	if works && (bad < minOverdue || min(chance(seen.proportion(failures), old.proportion(failures)),
-		chance(callers, perGroup(groups.baseline, m.former))) > doubtful) {
+	case works && (bad < minOverdue || !e.improbable(m)):
 		return test{}
-	}
-
-	// Repeated requests must not make up for a baseline of one or two.
-	unlikely := chance(proportion{1, min(bad, max(h.pooled.Runs(), minStreak))}, h.pooled.proportion(m.former)) <= errorIfEqual
-
-	if !works && overdue && unlikely && (failed >= minOverdue || callers.n > minOverdue || bad >= minStreak) {
+	case !works && env.overdue && e.conclusive(m):
 		return e.overall(Final, m)
 	}
 
 	return e.overall(Doubtful, m)
+}
+
+// callers returns the series that best tells the callers of the entry point apart.
+func (e *entry) callers() *series {
+	if e.class == Handler || e.coarse() {
+		return &e.byKey
+	}
+
+	return &e.byClient
+}
+
+// improbable reports whether a small sample of runs has too many failures, or one of callers too many bad runs.
+func (e *entry) improbable(m measure) bool {
+	seen, groups := e.seen(), e.callers()
+	faulty := m.next & breakages
+	old := Counts(nil).plus(e.byKey.pooled, 1).plus(e.control, 1)
+	callers := perGroup(groups.periods[whole].shards, m.next)
+
+	return (seen.Runs() < smallSample && chance(seen.proportion(faulty), old.proportion(faulty)) <= doubtful) ||
+		(callers.n < smallSample/2 && chance(callers, perGroup(groups.baseline, m.former)) <= doubtful)
+}
+
+// conclusive applies the exact test to an entry point without a success. Rejections count only for callers that had none on the
+// old release, and need three of them, or ten runs.
+func (e *entry) conclusive(m measure) bool {
+	seen, former, groups := e.seen(), e.byKey.pooled.proportion(m.former), e.callers()
+	bad, callers, regulars := seen.count(m.next), 0, false
+
+	for group, c := range groups.periods[whole].shards {
+		before := groups.baseline.at(group)
+
+		switch {
+		case c.Runs() == 0:
+		case before.count(rejections)+groups.periods[whole].control.at(group).count(rejections) > 0:
+			bad -= c.count(m.next & rejections)
+		default:
+			callers++
+			regulars = regulars || before.Runs() > 0
+		}
+	}
+
+	failed := seen.count(m.next&breakages) >= minOverdue
+	scan := !regulars && bad > minStreak*former.n
+
+	return chance(proportion{1, bad}, former) <= errorIfEqual && (failed || (!scan && (callers > minOverdue || bad >= minStreak)))
 }
 
 // failedBefore reports whether most runs were bad on the old release too, before or during the rollout.

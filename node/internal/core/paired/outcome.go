@@ -20,6 +20,7 @@ const (
 	Empty
 	Redirected
 	Unanswered
+	Defective // incomplete or unusable despite its status; no caller causes that
 
 	outcomes = iota
 )
@@ -29,6 +30,7 @@ type selection uint64
 
 const (
 	failures   selection = 1 << Failed
+	breakages            = failures | 1<<Defective
 	leftovers  selection = 1<<Removed | 1<<Outdated
 	rejections           = 1<<Rejected | 1<<Missing | leftovers
 )

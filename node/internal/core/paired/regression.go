@@ -24,8 +24,9 @@ const (
 
 // surroundings hold the service-wide facts that the test of one entry point needs.
 type surroundings struct {
-	alone  bool               // all shards have moved, so there is no control
-	outage func() disturbance // the worst disturbance in any entry point's control
+	alone   bool               // all shards have moved, so there is no control
+	overdue bool               // see [Stage]
+	outage  func() disturbance // the worst disturbance in any entry point's control
 }
 
 // A test is the result of testing one measure over one period of time.
@@ -129,7 +130,7 @@ func (e *entry) confirm(h *series, which span, m measure, next, former *mixture,
 	case (m.timed() || mayDrift) && !h.next.persists(m):
 	case !controlled && p.samples > alone.samples && !h.supports(alone, m, nil):
 	case h.strata != ofClients && !h.supports(p, m, h.outliers(p, m)):
-	case m.rejects() && e.callersExplain(h, which, m, controlled):
+	case m.rejects() && e.callersExplain(h, which, m, controlled, env.overdue):
 	case m.timed() && len(h.next) < slowParts, mayDrift && p.samples < driftSamples,
 		!controlled && !env.alone && alone.samples < controlPatience:
 		return Suspected
@@ -158,7 +159,7 @@ func (h *series) loosen(m measure, controlled bool, env surroundings) measure {
 
 	switch {
 	case controlled:
-	case m.next == failures:
+	case m.fails():
 		m.allowance += disturbanceFactor * d.failed
 	default:
 		m.allowance += disturbanceFactor * max(d.failed, d.rejected)
@@ -213,7 +214,7 @@ func (h *series) outliers(p *period, m measure) []int {
 		case excess <= 0:
 		// Traffic explains more failures only if the shard failed before and now gets more calls. Otherwise the
 		// shard is no outlier.
-		case m.next == failures && (before.count(failures) == 0 || h.surge(p, shard) < minSurge):
+		case m.fails() && (before.count(m.former) == 0 || h.surge(p, shard) < minSurge):
 		case !m.rejects() && excess > undeniableExcess+h.surge(p, shard) && h.baseline.at(shard).Runs() >= settledBaseline:
 		case m.rejects() && h.strata == ofPaths && h.periods[whole].shards.at(shard).without(m.former) == 0:
 		default:

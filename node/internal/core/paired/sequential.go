@@ -135,6 +135,8 @@ func (m measure) timed() bool { return m.former.first() >= slower }
 // rejects reports whether the measure includes runs that a caller can cause.
 func (m measure) rejects() bool { return m.former.has(Rejected) }
 
+func (m measure) fails() bool { return !m.timed() && !m.rejects() }
+
 // allowed returns the share of bad runs that the new release may have without being worse than the old one. A run that used
 // to fail or be rejected may now be slow instead.
 func (m measure) allowed(next, former Counts) float64 {

@@ -5,7 +5,9 @@ package gates
 import (
 	"cmp"
 	"io"
+	"mime"
 	"net/http"
+	"path"
 	"strings"
 )
 
@@ -32,6 +34,7 @@ func (b build) handler(catchAll bool, refusal int) http.Handler {
 			if unless(r) {
 				w.WriteHeader(status)
 			} else {
+				w.Header().Set("Content-Type", mime.TypeByExtension(path.Ext(r.URL.Path)))
 				io.WriteString(w, "content")
 			}
 		})

@@ -88,7 +88,7 @@ func (s *Stats) countRoute(q *request, named string, run Run, former *formerRele
 	now := s.route(q, named)
 	lacking := run.Outcome == paired.Missing
 
-	if lacking && named != "" && !now.open {
+	if lacking && named != "" && named == now.text && !now.open {
 		run.Outcome = paired.Rejected
 	}
 
@@ -104,7 +104,7 @@ func (s *Stats) countRoute(q *request, named string, run Run, former *formerRele
 
 	was := former.route(q)
 	there := entryPoint{paired.Route, was.text}
-	added := named != "" && !former.has(entryPoint{paired.Route, named})
+	added := named != "" && !former.has(entryPoint{paired.Route, now.text})
 
 	switch order := was.compare(now); {
 	case was.text == "", was.text == now.text:
@@ -115,7 +115,7 @@ func (s *Stats) countRoute(q *request, named string, run Run, former *formerRele
 
 		s.count(there, q.client, run)
 
-		if lacking || !added {
+		if !run.Outcome.Timed() || !added {
 			return
 		}
 	case !added:
@@ -142,15 +142,29 @@ func (f *formerRelease) route(q *request) pattern {
 	return p
 }
 
-// route returns the pattern that a router has named. Without one, as when middleware has refused the request, it returns the best
-// of those that earlier requests had.
-func (s *Stats) route(q *request, named string) pattern {
+// route returns the pattern that a router has named. Middleware may answer before any router, or behind a catch-all. The route
+// is then the best of those that earlier requests had.
+func (s *Stats) route(q *request, named string) (p pattern) {
+	if named != "" {
+		p = s.learn(named)
+		if !p.open {
+			return p
+		}
+	}
+
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	if guess := s.patterns.match(q); guess.compare(p) > 0 {
+		return guess
+	}
+
+	return p
+}
+
+func (s *Stats) learn(named string) pattern {
 	s.mu.RLock()
 	p, known := s.patterns[named]
-
-	if named == "" {
-		p, known = s.patterns.match(q), true
-	}
 	s.mu.RUnlock()
 
 	if known {

@@ -12,6 +12,7 @@ import (
 // A request holds what the gates need of a request as it arrived.
 type request struct {
 	method, host, path string
+	query              string
 	client             uint64
 	canceled           func() error
 	rpc                rpcProtocol
@@ -28,7 +29,8 @@ const (
 )
 
 func (s *Stats) describe(r *http.Request) request {
-	q := request{method: r.Method, host: r.Host, path: r.URL.Path, canceled: r.Context().Err, rpc: protocolOf(r), upgrade: wantsUpgrade(r)}
+	q := request{method: r.Method, host: r.Host, path: r.URL.Path, query: r.URL.RawQuery, canceled: r.Context().Err}
+	q.rpc, q.upgrade = protocolOf(r), wantsUpgrade(r)
 	q.probe = s.IsProbe != nil && s.IsProbe(r)
 	q.secondTry = s.IsSecondTry != nil && s.IsSecondTry(r)
 
@@ -68,12 +70,15 @@ type response struct {
 	status    int    // 0 until the response begins
 	took      time.Duration
 	mediaType string
+	location  string
+	page      page
 	written   int64
 	rpcStatus string
 	broken    string // why the response is incomplete
 
 	abandoned bool // the client left before the response began, which causes errors
 	complete  bool // the handler has returned, and the client is still there
+	flushed   bool
 	panicked  bool
 }
 
@@ -103,8 +108,8 @@ func classify(q *request, r *response) Run {
 func classifyHTTP(q *request, r *response) Run {
 	run := Run{Key: q.path, Took: r.took, Panicked: r.panicked}
 
-	switch {
-	case r.broken != "":
+	switch defect := defectOf(q, r); {
+	case r.panicked:
 		run.Outcome, run.Error = paired.Failed, r.broken
 
 		return run
@@ -116,7 +121,9 @@ func classifyHTTP(q *request, r *response) Run {
 		run.Outcome = paired.Missing
 	case r.status >= http.StatusBadRequest, q.upgrade && r.status != http.StatusSwitchingProtocols:
 		run.Outcome = paired.Rejected
-	case r.status == http.StatusFound, r.status == http.StatusSeeOther, r.status == http.StatusTemporaryRedirect:
+	case defect != "":
+		run.Outcome, run.Error = paired.Defective, defect
+	case diverts(q, r):
 		run.Outcome = paired.Redirected
 	case r.status/100 == 2 && r.complete && r.written == 0 && q.wantsBody():
 		run.Outcome = paired.Empty

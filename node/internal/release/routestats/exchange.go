@@ -1,12 +1,9 @@
 package routestats
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -14,11 +11,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/felixge/httpsnoop"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
 // overdueAfter is when a request is counted although its handler has not returned, as that of a stream or a deadlock.
 const overdueAfter = 10 * time.Second
+
+// maxHead is how much of a body without a Content-Type is searched for the head of a page.
+const maxHead = 16 << 10
 
 // An exchange follows one request until it is counted. Its duration ends when its response begins, so the lifetime of a
 // stream or a WebSocket is not taken for latency.
@@ -35,6 +35,7 @@ type exchange struct {
 	length   int64  // the declared length of the body, or 0
 	cutOff   bool   // the connection has failed a write
 	counted  bool
+	outcome  paired.Outcome // once counted
 }
 
 type exchangeKey struct{}
@@ -51,68 +52,7 @@ type passedBody interface {
 	LinkDelay() time.Duration
 }
 
-// A watcher holds the functions that follow the output of a handler.
-type watcher struct {
-	status   func(int) // before each output, with the status that it states or implies
-	wrote    func(n int64, err error)
-	hijacked func() // after the connection was taken over
-}
-
-// wrap returns a writer with the same optional interfaces as w.
-func (o watcher) wrap(w http.ResponseWriter) http.ResponseWriter {
-	return httpsnoop.Wrap(w, httpsnoop.Hooks{
-		WriteHeader: func(next httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc {
-			return func(status int) {
-				o.status(status)
-				next(status)
-			}
-		},
-		Write: func(next httpsnoop.WriteFunc) httpsnoop.WriteFunc {
-			return func(b []byte) (int, error) {
-				o.status(http.StatusOK)
-
-				n, err := next(b)
-				o.wrote(int64(n), err)
-
-				return n, err
-			}
-		},
-		ReadFrom: func(next httpsnoop.ReadFromFunc) httpsnoop.ReadFromFunc {
-			return func(r io.Reader) (int64, error) {
-				o.status(http.StatusOK)
-
-				n, err := next(r)
-				o.wrote(n, err)
-
-				return n, err
-			}
-		},
-		Flush: func(next httpsnoop.FlushFunc) httpsnoop.FlushFunc {
-			return func() {
-				o.status(http.StatusOK)
-				next()
-			}
-		},
-		Hijack: func(next httpsnoop.HijackFunc) httpsnoop.HijackFunc {
-			return func() (net.Conn, *bufio.ReadWriter, error) {
-				o.status(http.StatusSwitchingProtocols)
-
-				conn, buffered, err := next()
-				if err == nil {
-					o.hijacked()
-				}
-
-				return conn, buffered, err
-			}
-		},
-	})
-}
-
-func (e *exchange) observe(w http.ResponseWriter) http.ResponseWriter {
-	return watcher{status: func(status int) { e.respond(w, status) }, wrote: e.wrote, hijacked: e.hijacked}.wrap(w)
-}
-
-func (e *exchange) respond(w http.ResponseWriter, status int) {
+func (e *exchange) responds(w http.ResponseWriter, status int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
@@ -121,6 +61,7 @@ func (e *exchange) respond(w http.ResponseWriter, status int) {
 	case e.response.status == 0:
 		e.begin(status)
 		e.response.mediaType, _, _ = strings.Cut(w.Header().Get("Content-Type"), ";")
+		e.response.location = w.Header().Get("Location")
 
 		if text := w.Header().Get("Content-Length"); text != "" {
 			e.length, _ = strconv.ParseInt(text, 10, 64)
@@ -153,11 +94,18 @@ func (e *exchange) elapsed() time.Duration {
 	return time.Since(e.began)
 }
 
-func (e *exchange) wrote(n int64, err error) {
+func (e *exchange) wrote(b []byte, n int64, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	e.response.written += n
+	r := &e.response
+	r.written += n
+
+	if int64(len(b)) < n {
+		r.page.ended = true // as far as is known
+	} else if r.mediaType == "text/html" || (r.mediaType == "" && (r.page.hasHead || r.written-n < maxHead)) {
+		r.page.scan(b)
+	}
 
 	switch {
 	case err == nil, errors.Is(err, http.ErrBodyNotAllowed):
@@ -166,6 +114,13 @@ func (e *exchange) wrote(n int64, err error) {
 	default:
 		e.cutOff = true
 	}
+}
+
+func (e *exchange) flushed() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	e.response.flushed = true
 }
 
 func (e *exchange) hijacked() {
@@ -178,7 +133,7 @@ func (e *exchange) hijacked() {
 
 // end counts the request of a handler that has returned.
 func (e *exchange) end(w http.ResponseWriter) {
-	e.respond(w, http.StatusOK)
+	e.responds(w, http.StatusOK)
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -246,9 +201,10 @@ func (e *exchange) countPanic(value any) {
 func (e *exchange) count() {
 	e.response.pattern = cmp.Or(e.named, e.response.pattern)
 
-	if run := classify(&e.request, &e.response); !e.counted || !run.Outcome.Timed() {
+	run := classify(&e.request, &e.response)
+	if !e.counted || run.Panicked || (e.outcome.Timed() && !run.Outcome.Timed()) {
 		e.stats.attribute(&e.request, &e.response, run)
 	}
 
-	e.counted = true
+	e.counted, e.outcome = true, run.Outcome
 }

@@ -38,9 +38,17 @@ func Name(next http.Handler, route func(*http.Request) string) http.Handler {
 		})
 		defer name()
 
-		next.ServeHTTP(watcher{status: func(int) { name() }, wrote: func(int64, error) {}, hijacked: func() {}}.wrap(w), r)
+		next.ServeHTTP(watch(w, beforeOutput(name)), r)
 	})
 }
+
+// beforeOutput is a watcher that runs before each output.
+type beforeOutput func()
+
+func (f beforeOutput) responds(http.ResponseWriter, int) { f() }
+func (beforeOutput) wrote([]byte, int64, error)          {}
+func (beforeOutput) flushed()                            {}
+func (beforeOutput) hijacked()                           {}
 
 func (e *exchange) isNamed() bool {
 	e.mu.Lock()

@@ -80,7 +80,7 @@ func (s *Stats) Wrap(next http.Handler) http.Handler {
 			}
 		}()
 
-		next.ServeHTTP(e.observe(w), e.served)
+		next.ServeHTTP(watch(w, e), e.served)
 		e.end(w)
 	})
 }

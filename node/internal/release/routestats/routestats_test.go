@@ -38,13 +38,6 @@ func status(codes ...int) http.HandlerFunc {
 	}
 }
 
-func withLength(length string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Length", length)
-		io.WriteString(w, "body")
-	}
-}
-
 func accept(w http.ResponseWriter, r *http.Request) {
 	if c, err := websocket.Accept(w, r, nil); err == nil {
 		c.CloseNow()
@@ -72,23 +65,19 @@ func TestOutcomes(t *testing.T) {
 		want             paired.Requests
 		panics           uint64
 	}{
-		"no body":                   {room, "", status(), succeeded, 0},
-		"500 after early hints":     {room, "", status(103, 500), failed, 0},
-		"404":                       {room, "", status(404), rejected, 0},
-		"404 of a catch-all":        {"/", "websocket", status(404), rejected, 0},
-		"upgrade":                   {room, "websocket", accept, succeeded, 0},
-		"refused upgrade":           {room, "websocket", status(400), rejected, 0},
-		"expired credentials":       {room, "websocket", status(401), rejected, 0},
-		"ignored upgrade":           {room, "websocket", status(200), rejected, 0},
-		"ignored h2c":               {room, "h2c", status(200), succeeded, 0},
-		"ignored offer of TLS":      {room, "TLS/1.2", status(200), succeeded, 0},
-		"panic":                     {room, "", thenPanic(status(), io.EOF), failed, 1},
-		"panic after an upgrade":    {room, "websocket", thenPanic(accept, io.EOF), paired.Requests{Count: 2, Failed: 1}, 1},
-		"aborted stream":            {room, "", thenPanic(status(200), http.ErrAbortHandler), failed, 0},
-		"500 after the first bytes": {room, "", status(200, 500), failed, 0},
-		"a body of its length":      {room, "", withLength("4"), succeeded, 0},
-		"a short body":              {room, "", withLength("5"), failed, 0},
-		"a long body":               {room, "", withLength("3"), failed, 0},
+		"no body":                {room, "", status(), succeeded, 0},
+		"500 after early hints":  {room, "", status(103, 500), failed, 0},
+		"404":                    {room, "", status(404), rejected, 0},
+		"404 of a catch-all":     {"/", "websocket", status(404), rejected, 0},
+		"upgrade":                {room, "websocket", accept, succeeded, 0},
+		"refused upgrade":        {room, "websocket", status(400), rejected, 0},
+		"expired credentials":    {room, "websocket", status(401), rejected, 0},
+		"ignored upgrade":        {room, "websocket", status(200), rejected, 0},
+		"ignored h2c":            {room, "h2c", status(200), succeeded, 0},
+		"ignored offer of TLS":   {room, "TLS/1.2", status(200), succeeded, 0},
+		"panic":                  {room, "", thenPanic(status(), io.EOF), failed, 1},
+		"panic after an upgrade": {room, "websocket", thenPanic(accept, io.EOF), paired.Requests{Count: 2, Failed: 1}, 1},
+		"aborted stream":         {room, "", thenPanic(status(200), http.ErrAbortHandler), succeeded, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

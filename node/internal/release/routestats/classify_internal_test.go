@@ -1,0 +1,136 @@
+package routestats
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/segue-cluster/segue/node/internal/core/paired"
+)
+
+func writes(mediaType string, parts ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", mediaType)
+
+		for _, part := range parts {
+			io.WriteString(w, part)
+		}
+	}
+}
+
+func withLength(length string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", length)
+		io.WriteString(w, "body")
+	}
+}
+
+// counted returns how often a route has had an outcome other than a success.
+func counted(s *Stats, route string) map[paired.Outcome]float64 {
+	outcomes := map[paired.Outcome]float64{}
+
+	for i, n := range s.counter(entryPoint{paired.Route, route}).Read().Clients.Total() {
+		if i > 0 && n > 0 {
+			outcomes[paired.Outcome(i)] = n
+		}
+	}
+
+	return outcomes
+}
+
+func TestFormsOfResponses(t *testing.T) {
+	t.Parallel()
+
+	const html, whole = "text/html; charset=utf-8", "<html><head></head><p>Total: 3</html>\n"
+
+	for name, tt := range map[string]struct {
+		path    string
+		handler http.Handler
+		want    paired.Outcome
+	}{
+		"no body":                 {"/", writes(html), paired.Empty},
+		"a page":                  {"/", writes(html, whole), paired.Succeeded},
+		"a page in single bytes":  {"/", writes(html, strings.Split(whole, "")...), paired.Succeeded},
+		"a minified page":         {"/", writes(html, "<!doctype html><p>Total: 3"), paired.Succeeded},
+		"half a page":             {"/", writes(html, whole[:15], whole[15:29]), paired.Defective},
+		"a script":                {"/app.js", writes("text/javascript", "x"), paired.Succeeded},
+		"a page for a script":     {"/app.js", writes(html, whole), paired.Defective},
+		"a body of its length":    {"/", withLength("4"), paired.Succeeded},
+		"a short body":            {"/", withLength("5"), paired.Defective},
+		"a long body":             {"/", withLength("3"), paired.Defective},
+		"a redirect to the login": {"/items/7", http.RedirectHandler("/login?next=/items/7", http.StatusFound), paired.Redirected},
+		"a moved resource":        {"/items/7", http.RedirectHandler("/i/7", http.StatusFound), paired.Succeeded},
+		"a moved page":            {"/about", http.RedirectHandler("/company", http.StatusMovedPermanently), paired.Succeeded},
+		"a loop":                  {"/about", http.RedirectHandler("/about", http.StatusMovedPermanently), paired.Redirected},
+		"a late error": {"/", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusOK)
+			w.WriteHeader(http.StatusInternalServerError)
+		}), paired.Defective},
+	} {
+		var stats Stats
+
+		server := httptest.NewServer(stats.Wrap(tt.handler))
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+tt.path, http.NoBody)
+
+		if resp, err := server.Client().Transport.RoundTrip(r); err == nil {
+			resp.Body.Close()
+		}
+
+		server.Close()
+
+		if got := counted(&stats, ""); got[tt.want] != float64(len(got)) || (len(got) == 0) != (tt.want == paired.Succeeded) {
+			t.Errorf("%s: the outcomes are %v, want %d", name, got, tt.want)
+		}
+	}
+}
+
+func TestEventsMustBeFlushed(t *testing.T) {
+	t.Parallel()
+
+	for flushes, want := range map[bool]float64{true: 0, false: 1} {
+		var stats Stats
+
+		ctx, leave := context.WithCancel(t.Context())
+
+		stats.Wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			defer leave()
+
+			writes("text/event-stream", "data: 1\n\n")(w, r)
+
+			if flushes {
+				http.NewResponseController(w).Flush()
+			}
+		})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody))
+
+		if got := counted(&stats, ""); got[paired.Defective] != want {
+			t.Errorf("with flushes %v, the outcomes are %v", flushes, got)
+		}
+	}
+}
+
+func TestMiddlewareBehindACatchAllRefusesTheInnerRoute(t *testing.T) {
+	t.Parallel()
+
+	var stats Stats
+
+	inner, outer := http.NewServeMux(), http.NewServeMux()
+	inner.Handle("GET /api/{id}", writes("text/plain", "x"))
+	outer.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		if stats.Requests() > 1 {
+			w.WriteHeader(http.StatusTooManyRequests)
+		} else {
+			inner.ServeHTTP(w, r)
+		}
+	})
+
+	for range 2 {
+		stats.Wrap(outer).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/1", http.NoBody))
+	}
+
+	if got := counted(&stats, "GET /api/{id}"); got[paired.Rejected] != 1 {
+		t.Errorf("the outcomes are %v, want a rejection", got)
+	}
+}
