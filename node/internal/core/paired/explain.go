@@ -21,6 +21,7 @@ const (
 	multiplied = 8       // the factor by which the share of bad runs must grow for groups to count as a whole
 
 	extraTraffic  = 1.25 // the factor by which runs must exceed the usual successes to be a surge
+	maxRetries    = 4    // the largest factor that retries of refused users may explain
 	keptSuccesses = 0.5  // the factor by which successes may fall with the ordinary traffic
 )
 
@@ -47,7 +48,7 @@ func (e *entry) callersExplain(h *series, which span, m measure, controlled, ove
 }
 
 // additional reports whether the bad runs came on top of the usual successes, as those of a scan do, rather than in their place.
-// That is presumed while a fall in successes may be chance, unless the wait for more data is overdue.
+// That is presumed while a fall in successes may be chance, unless the wait for more data is overdue and the surge is small.
 func (h *series) additional(p *period, m measure, overdue bool) bool {
 	if alone := h.periods[solo]; alone.samples < p.samples {
 		p = alone
@@ -62,7 +63,8 @@ func (h *series) additional(p *period, m measure, overdue bool) bool {
 
 	scale := float64(p.samples) / float64(samples)
 	expected, successes := keptSuccesses*scale*earlier.without(m.former), p.both.actual.without(m.former)
-	fewer := successes < expected && (overdue || expected-successes > 3*math.Sqrt(expected))
+	retries := overdue && p.traffic() <= maxRetries*scale*earlier.without(m.former)
+	fewer := successes < expected && (retries || expected-successes > 3*math.Sqrt(expected))
 
 	return p.traffic() > extraTraffic*scale*earlier.without(m.former) && !fewer
 }
