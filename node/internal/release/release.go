@@ -199,6 +199,7 @@ func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *pref
 		Lifecycle:      c.Lifecycle,
 		Peers:          c.Peers,
 		Consent:        c.Consent,
+		Time:           c.Time,
 		DrainTimeout:   c.DrainTimeout,
 		StoredVersions: stored.Versions,
 		DescribeStore:  stored.Describe,

@@ -18,6 +18,7 @@ type batch struct {
 	copies   []rehearsed
 	bytes    int // of the records
 	replays  []*comparedReplay
+	clocks   clockReading // as of the latest replays in the target
 
 	began time.Time
 	cost  batchCost

@@ -85,6 +85,10 @@ type comparedReplay struct {
 	sent    handoff.Body    // the message for the other node
 	here    answers.Outcome // outcome of the first run in this release
 
+	firstSeed   uint64   // of the first run in each release
+	repetitions int      // in this release, with other seeds
+	bracket     *bracket // set during [comparer.runBrackets]
+
 	skipped  string
 	panics   bool // the handler panics in the other release
 	differs  []*candidate
@@ -175,7 +179,8 @@ func (c *comparer) first(ctx context.Context, t *comparedReplay) (err error) {
 	}
 
 	began := time.Now()
-	t.Seed = rand.Uint64()
+	t.firstSeed = rand.Uint64()
+	t.Seed = t.firstSeed
 	t.here, err = c.runHere(ctx, t)
 
 	if t.origin == fromTurn {
@@ -284,7 +289,16 @@ func (c *comparer) judge(t *comparedReplay, there *answers.Outcome) {
 
 // compare returns how an outcome differs from the baseline.
 func (t *comparedReplay) compare(other *answers.Outcome) []answers.Diff {
-	return answers.Compare(t.ofApplication(t.here), t.ofApplication(*other))
+	return t.compareWith(&t.here, other)
+}
+
+// compareWith returns how an outcome differs from one of this release. A run that was skipped shows no difference.
+func (t *comparedReplay) compareWith(local, other *answers.Outcome) []answers.Diff {
+	if local.Skipped != "" || other.Skipped != "" {
+		return nil
+	}
+
+	return answers.Compare(t.ofApplication(*local), t.ofApplication(*other))
 }
 
 // ofApplication removes Segue's own timing from an outcome: the presence timer, and the interval in the reply to a

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
@@ -19,10 +18,6 @@ const (
 	oldRepetitions = 200
 	// The time that one request to an owner may spend on repetitions beyond newRepetitions.
 	repetitionTime = 5 * time.Second
-	// The wait before the last repetition of a field that differs for the first time. It exposes a field that
-	// holds the time in whole seconds, which may be equal in all quick runs on one machine and still differ
-	// between two machines.
-	clockPause = 1100 * time.Millisecond
 )
 
 // A candidate is a difference that may yet turn out to be noise.
@@ -51,14 +46,15 @@ func (c *comparer) removeNoise(ctx context.Context, b *batch, list []*comparedRe
 		}
 	}
 
-	return c.removeClocks(ctx, list)
-}
-
-// discountClocks discounts the differences in fields that are known to depend on the clock.
-func (c *comparer) discountClocks(list []*comparedReplay) {
-	for _, t := range list {
-		t.discount(func(d *candidate) bool { return c.known.Finding(t.handler.name, d.NoiseField()).Clock })
+	if err := c.removeClocks(ctx, b, list); err != nil {
+		return err
 	}
+
+	// The clock may have explained the difference for which others skipped their repetitions.
+	clear(c.confirmed)
+	defer clear(c.confirmed) // [comparer.count] is about to add these differences to the tally
+
+	return c.confirm(ctx, list)
 }
 
 func (c *comparer) repeatBoth(ctx context.Context, b *batch, list []*comparedReplay) error {
@@ -66,7 +62,7 @@ func (c *comparer) repeatBoth(ctx context.Context, b *batch, list []*comparedRep
 
 	for range newRepetitions {
 		for _, t := range c.where(list, doubtful) {
-			if _, err := c.repeatHere(ctx, t); err != nil {
+			if err := c.repeatHere(ctx, t); err != nil {
 				return err
 			}
 		}
@@ -111,10 +107,10 @@ func (c *comparer) confirm(ctx context.Context, list []*comparedReplay) error {
 	first := func(f *answers.Finding) bool { return f.Differs+c.confirmed[fieldOf{f.Handler, f.Field}] == 0 }
 
 	for _, t := range list {
-		for n := newRepetitions; n < oldRepetitions && c.repeating < repetitionTime && c.doubts(t, first); n++ {
+		for t.repetitions < oldRepetitions && c.repeating < repetitionTime && c.doubts(t, first) {
 			began := time.Now()
 
-			if _, err := c.repeatHere(ctx, t); err != nil {
+			if err := c.repeatHere(ctx, t); err != nil {
 				return err
 			}
 
@@ -123,28 +119,6 @@ func (c *comparer) confirm(ctx context.Context, list []*comparedReplay) error {
 
 		for _, d := range t.differs {
 			c.confirmed[fieldOf{t.handler.name, d.Field}]++
-		}
-	}
-
-	return nil
-}
-
-func (c *comparer) removeClocks(ctx context.Context, list []*comparedReplay) error {
-	clear(c.confirmed) // [comparer.count] is about to add these differences to the tally
-
-	list = c.where(list, func(f *answers.Finding) bool { return f.Differs == 0 })
-	if len(list) > 0 && !clock.Pause(ctx, clockPause) {
-		return context.Cause(ctx)
-	}
-
-	for _, t := range list {
-		noisy, err := c.repeatHere(ctx, t)
-		if err != nil {
-			return err
-		}
-
-		for _, d := range noisy {
-			c.add(t, d, answers.Finding{Field: d.NoiseField(), Clock: true})
 		}
 	}
 
@@ -161,25 +135,28 @@ func (c *comparer) where(list []*comparedReplay, doubt func(*answers.Finding) bo
 	return slices.DeleteFunc(slices.Clone(list), func(t *comparedReplay) bool { return !c.doubts(t, doubt) })
 }
 
-// repeatHere runs a replay again in this release. It discounts and returns the differences in those fields that
-// also vary between this run and the first.
-func (c *comparer) repeatHere(ctx context.Context, t *comparedReplay) ([]answers.Diff, error) {
+// repeatHere runs a replay again in this release, with other random numbers. It discounts the differences in those fields
+// that also vary between this run and the first.
+func (c *comparer) repeatHere(ctx context.Context, t *comparedReplay) error {
 	t.Seed = rand.Uint64()
+	t.repetitions++
 
 	o, err := c.runHere(ctx, t)
-	if err != nil || o.Skipped != "" {
-		return nil, err
+	if err == nil {
+		t.discountVarying(&o)
 	}
 
-	varies := t.compare(&o)
-
-	return t.discount(func(d *candidate) bool { return d.In(varies) }), nil
+	return err
 }
 
-// discount reclassifies as noise the differences for which noise returns true, and returns them.
-func (t *comparedReplay) discount(noise func(*candidate) bool) []answers.Diff {
-	before := len(t.noisy)
+// discountVarying discounts the differences that a further outcome of this release shows too.
+func (t *comparedReplay) discountVarying(o *answers.Outcome) {
+	varies := t.compare(o)
+	t.discount(func(d *candidate) bool { return d.In(varies) })
+}
 
+// discount reclassifies as noise the differences for which noise returns true.
+func (t *comparedReplay) discount(noise func(*candidate) bool) {
 	t.differs = slices.DeleteFunc(t.differs, func(d *candidate) bool {
 		is := noise(d)
 		if is {
@@ -188,6 +165,4 @@ func (t *comparedReplay) discount(noise func(*candidate) bool) []answers.Diff {
 
 		return is
 	})
-
-	return t.noisy[before:]
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/base/throttle"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
@@ -43,6 +44,7 @@ type Config struct {
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Consent   *major.Consent
+	Time      *clustertime.Clock
 
 	DrainTimeout time.Duration // this node's setting
 

@@ -37,6 +37,8 @@ type (
 		// Segue 0.3.0 does not.
 		Starts bool     `msgpack:"s,omitempty"`
 		Inits  []string `msgpack:"i,omitempty"` // the kinds that declare an Init
+		// Clock is the node's system clock after the last replay, in Unix nanoseconds. It is 0 up to Segue 0.5.0.
+		Clock int64 `msgpack:"w,omitempty"`
 	}
 )
 
@@ -73,6 +75,7 @@ func (pf *Checker) ServeReplay(ctx context.Context, from segue.NodeID, q *Replay
 			}
 
 			a.Outcomes = append(a.Outcomes, o)
+			a.Clock = pf.Time.Read().Wall
 			size += o.Size()
 
 			if size >= maxCompareBytes {
@@ -106,6 +109,9 @@ func (b *batch) runThere(ctx context.Context, list []*comparedReplay) ([]answers
 
 		err := b.ask(func() (err error) {
 			a, err = OpReplay.Ask(ctx, c.svc.Peers, c.to.Node, replayRequest(rest))
+			if err == nil {
+				b.clocks = clockReading{there: a.Clock, here: c.svc.Time.Read().Wall}
+			}
 
 			return err
 		})

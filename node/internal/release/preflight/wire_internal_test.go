@@ -59,6 +59,7 @@ func TestPreflightWireFormat(t *testing.T) {
 	wiretest.Message(t, "outcomes_start", &ReplayResponse{
 		Outcomes: []answers.Outcome{{State: answers.Value{Dropped: []string{"Visits"}}}}, Starts: true, Inits: []string{"page"},
 	})
+	wiretest.Message(t, "outcomes_clock", &ReplayResponse{Clock: 1})
 	wiretest.Message(t, "store", &StoreResponse{Unusable: "why"})
 	wiretest.Message(t, "weigh", &MeasureRequest{To: id})
 	wiretest.Message(t, "weighed", &MeasureResponse{Heavy: []oversized{{Process: "page/home", Bytes: 1, Pause: 2, Stays: "why"}}})
