@@ -43,6 +43,7 @@ func (t *Turn) Token() segue.Token { return (*host.Turn)(t).Token() }
 
 // Now returns the time of the turn, which is constant during it. Handlers should use it
 // instead of the system clock: if this machine's clock is wrong, Now follows those of most nodes.
+// The gate "answers" also gives both releases the same Now, so it can compare results that depend on the time.
 func (t *Turn) Now() time.Time { return (*host.Turn)(t).Now().Time }
 
 // Instant is [Turn.Now] with its uncertainty. It is for Segue's own packages.
