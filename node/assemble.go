@@ -87,7 +87,7 @@ func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
 }
 
 func (n *Node) coreConfig() (*core.Config, error) {
-	registry, err := n.cfg.registry()
+	registry, err := registryOf(n.cfg.Kinds)
 	if err != nil {
 		return nil, err
 	}

@@ -311,9 +311,9 @@ func (c Config) withDefaults() Config {
 // terms returns the terms in which the node gives advice to operators.
 func (c Config) terms() remedy.Terms { return remedy.OfChart(c.helmRelease, c.Cluster) }
 
-// registry collects the schemas of all states, messages and replies.
-func (c Config) registry() (*schema.Registry, error) {
-	r, err := schema.NewRegistry(Schemas(c.Kinds...)...)
+// registryOf collects the schemas of all states, messages and replies.
+func registryOf(kinds []Kind) (*schema.Registry, error) {
+	r, err := schema.NewRegistry(schemasOf(kinds)...)
 	if err != nil {
 		return nil, fmt.Errorf("kinds: %w", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/stateprobe"
 	"github.com/segue-cluster/segue/internal/testkit/querycheck"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -254,10 +255,30 @@ func ReplySteps(steps ...schema.Part) MessageOption {
 	return func(e *evolution) { e.reply = steps }
 }
 
-// Schemas returns the schemas of the kinds' states, messages and replies, sorted by name.
+// Schemas returns the schemas of the kinds' states, messages and replies, sorted by name. If [New] would refuse the
+// kinds, the list ends with a placeholder that makes schematest.Lock fail with the reasons.
 func Schemas(kinds ...Kind) []schema.Schema {
-	return kind.Schemas(definitions(kinds)...)
+	list := schemasOf(kinds)
+	if err := validDefinitions(kinds); err != nil {
+		list = append(list, &refusedKinds{schema.MustDefine[struct{ Invalid bool }]("invalid-kinds", 1), err})
+	}
+
+	return list
 }
+
+func schemasOf(kinds []Kind) []schema.Schema { return kind.Schemas(definitions(kinds)...) }
+
+// refusedKinds carries an error through [Schemas], which has no result for one.
+type refusedKinds struct {
+	schema.Schema
+
+	err error
+}
+
+var _ stateprobe.Refused = (*refusedKinds)(nil)
+
+// Refusal implements [stateprobe.Refused].
+func (r *refusedKinds) Refusal() error { return r.err }
 
 type evolution struct {
 	message, reply   []schema.Part

@@ -31,10 +31,18 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 
 	errs := append([]error{c.validName(), c.validProduction(), c.validChangedRoutes()}, c.settingsErrors()...)
+
+	return errors.Join(append(errs, validDefinitions(c.Kinds), c.validLock())...)
+}
+
+// validDefinitions returns the problems for which a node refuses the kinds, whatever its settings.
+func validDefinitions(kinds []Kind) error {
+	var errs []error
+
 	taken := map[string]bool{}
 
-	for i := range c.Kinds {
-		k := &c.Kinds[i].def
+	for i := range kinds {
+		k := &kinds[i].def
 		errs = append(errs, k.Errs...)
 		errs = append(errs, k.ValidLimits())
 
@@ -47,9 +55,9 @@ func (c Config) Validate() error {
 		}
 	}
 
-	r, err := c.registry()
+	r, err := registryOf(kinds)
 	if err == nil {
-		err = errors.Join(validManifests(r), c.validLock())
+		err = validManifests(r)
 	}
 
 	return errors.Join(append(errs, err)...)
@@ -66,7 +74,7 @@ func (c Config) validLock() error {
 		return fmt.Errorf("%s: %w", lock.Name, err)
 	}
 
-	return f.Check(c.Release, Schemas(c.Kinds...)...)
+	return f.Check(c.Release, schemasOf(c.Kinds)...)
 }
 
 // maxManifests limits the encoded manifests of all kinds, in bytes. They are sent to peers in one frame with other

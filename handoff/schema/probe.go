@@ -1,12 +1,10 @@
 package schema
 
 import (
-	"errors"
-
 	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
-// probe finishes a definition in a program that "segue state freeze --write" runs to learn the current types. That
+// probe finishes a definition in a program that "segue state freeze" runs to learn the current types. With --write, that
 // command generates the step for an edited type, so the definition may have failed for lack of that step. In that
 // case, probe records the error and defines the kind with only its head version.
 func (b *builder) probe(c *chain, failed error) (*chain, error) {
@@ -18,7 +16,7 @@ func (b *builder) probe(c *chain, failed error) (*chain, error) {
 		var err error
 		c, err = bare.build()
 		if err != nil {
-			return nil, errors.Join(failed, err)
+			return nil, err // the current type itself is invalid, which no step can repair
 		}
 	}
 

@@ -1,4 +1,4 @@
-// Package stateprobe lets "segue state freeze --write" read the schemas of a service. The command builds the
+// Package stateprobe lets "segue state freeze" read the schemas of a service. The command builds the
 // service's tests with a linker flag, under which schematest.Lock reports the schemas instead of checking them.
 // This works even if the developer has edited a type and its conversion steps no longer match.
 package stateprobe
@@ -35,7 +35,15 @@ type Report struct {
 	// Problems holds the error of each invalid schema definition, by schema name. Such a schema is reported
 	// without its steps.
 	Problems map[string]string `json:"problems"`
+	// Refusal says why a node would refuse the service's kinds, apart from Problems. Segue 0.5.0 and earlier report none.
+	Refusal string `json:"refusal,omitempty"`
 }
+
+// ErrCannotStart marks a service whose definitions are invalid.
+var ErrCannotStart = errors.New("the service cannot start")
+
+// Refused is the placeholder that node.Schemas adds to the schemas of invalid kinds.
+type Refused interface{ Refusal() error }
 
 // A Schema is one state, message or reply.
 type Schema struct {
@@ -78,7 +86,7 @@ func NoteProblem(schema string, err error) {
 
 // Write saves a [Report] in the directory that [Variable] names. The state.lock of the schemas must be in the
 // working directory.
-func Write(release string, schemas []Schema) error {
+func Write(release string, schemas []Schema, refusal error) error {
 	noted.mu.Lock()
 	defer noted.mu.Unlock()
 
@@ -93,6 +101,9 @@ func Write(release string, schemas []Schema) error {
 	}
 
 	r := Report{Dir: dir, Release: release, Schemas: schemas, Types: noted.types, Problems: noted.problems}
+	if refusal != nil {
+		r.Refusal = refusal.Error()
+	}
 
 	return errors.Join(json.NewEncoder(file).Encode(r), file.Close())
 }

@@ -20,7 +20,7 @@ import (
 // Lock checks a release's schemas against the state.lock in the test's directory, and that the
 // fixtures in a directory are those that were frozen. The release is the one under
 // development, which may change the versions that it froze itself. Call Lock after [Run],
-// which writes fixtures.
+// which writes fixtures. It also fails if the schemas come from kinds that a node would refuse.
 //
 //	schematest.Lock(t, "1.0.1", "testdata", node.Schemas(campaignKind())...)
 //
@@ -46,9 +46,26 @@ func Lock(t *testing.T, release, fixtures string, schemas ...schema.Schema) {
 	}
 }
 
+// refusal returns why a node would refuse the kinds that the schemas come from, or nil.
+func refusal(schemas []schema.Schema) error {
+	var errs []error
+
+	for _, s := range schemas {
+		if r, ok := s.(stateprobe.Refused); ok {
+			errs = append(errs, r.Refusal())
+		}
+	}
+
+	return errors.Join(errs...)
+}
+
 // syncFiles checks that state.lock, state.md and state_guard.go in dir are up to date. With UPDATE_GOLDEN=1, it
 // rewrites them.
 func syncFiles(dir, self string, r lock.Release) error {
+	if err := refusal(r.Schemas); err != nil {
+		return fmt.Errorf("%w: %w", stateprobe.ErrCannotStart, err)
+	}
+
 	path := filepath.Join(dir, lock.Name)
 	old := &lock.File{}
 

@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
-// report passes the schemas to "segue state freeze --write".
+// report passes the schemas to "segue state freeze".
 func report(release string, schemas []schema.Schema) error {
 	list := make([]stateprobe.Schema, len(schemas))
 
@@ -21,5 +21,5 @@ func report(release string, schemas []schema.Schema) error {
 		}
 	}
 
-	return stateprobe.Write(release, list)
+	return stateprobe.Write(release, list, refusal(schemas))
 }

@@ -20,8 +20,8 @@ import (
 func Run[T any](t *testing.T, kind *schema.Kind[T], opts ...Option) {
 	t.Helper()
 
-	// "segue state freeze --write" runs the test only so that its call of Lock reports the schemas. The checks
-	// could fail before that call, because the command has yet to generate the missing steps.
+	// "segue state freeze" first runs the test only so that its call of Lock reports the schemas. The checks
+	// could fail before that call, if steps have yet to be generated, and must write no fixture yet.
 	if stateprobe.Enabled() {
 		return
 	}

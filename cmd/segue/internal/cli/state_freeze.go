@@ -32,7 +32,7 @@ func newStateFreeze(a *app) *cobra.Command {
 		Use:   "freeze [PACKAGE...]",
 		Short: "Record new schema versions in state.lock",
 		Long: "Record new schema versions in state.lock, and write their fixtures, state.md and state_guard.go.\n" +
-			"Versions frozen by an earlier release never change.\n\n" +
+			"Versions frozen by an earlier release never change. If a node would refuse the kinds, no file changes.\n\n" +
 			"This runs the tests that match --run in the given packages (default: the current directory). One of\n" +
 			"them must call schematest.Lock.\n\n" +
 			"With --write, it first edits the source: it raises the versions of changed types, and adds steps for\n" +
@@ -61,6 +61,8 @@ func newStateFreeze(a *app) *cobra.Command {
 				if err := a.writeSteps(ctx, tests, packages, &answers); err != nil {
 					return err
 				}
+			} else if err := evolve.Check(ctx, evolve.Options{Packages: packages, Tests: tests}); err != nil {
+				return fmt.Errorf("no file was changed: %w", err)
 			}
 
 			return a.freeze(ctx, tests, packages)

@@ -3,6 +3,8 @@
 package cli
 
 import (
+	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -102,4 +104,81 @@ func TestFreezeWritesSteps(t *testing.T) {
 			t.Errorf("want %s %d times in\n%s", want, count, got)
 		}
 	}
+}
+
+func TestFreezeRefusesInvalidKinds(t *testing.T) {
+	t.Parallel()
+
+	dir := module(t)
+	source := filepath.Join(dir, "shop.go")
+
+	run := func(program string, args ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+
+		return string(out), err
+	}
+
+	refused := func(want, program string, args ...string) {
+		t.Helper()
+
+		before := filesIn(t, dir)
+
+		out, err := run(program, args...)
+		if err == nil || !strings.Contains(out, "the service cannot start") || !strings.Contains(out, want) {
+			t.Errorf("%s %v: %v, want a refusal with %q in\n%s", program, args, err, want, out)
+		}
+
+		if !maps.Equal(before, filesIn(t, dir)) {
+			t.Errorf("%s %v changed files despite %q", program, args, want)
+		}
+	}
+
+	write(t, filepath.Join(dir, "shop_test.go"), pollTest)
+
+	for want, edit := range map[string][2]string{
+		"unexported":  {"Sum int64", "Sum, hidden int64"},
+		"given twice": {"NewKind(Room,", `NewKind(Room, node.Alias("room"),`},
+		"Missing":     {`"reset", reset`, `"reset", reset, node.ReplySteps(schema.Lens(1, "Add it.", schema.Add("Missing", 0)))`},
+	} {
+		write(t, source, strings.Replace(poll, edit[0], edit[1], 1))
+		refused(want, "segue", "state", "freeze")
+	}
+
+	write(t, source, poll)
+
+	if out, err := run("segue", "state", "freeze"); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+
+	replace(t, source, "NewKind(Room,", "NewKind(Room, node.Mirrors(2),")
+	refused("2 mirrors", "go", "test", "-vet=off", ".")
+	refused("2 mirrors", "segue", "state", "freeze", "--write")
+
+	replace(t, source, "Votes int32", "Votes, Voters int32")
+	refused("2 mirrors", "segue", "state", "freeze", "--write")
+}
+
+// filesIn returns the content of the files under a directory, by path.
+func filesIn(t *testing.T, dir string) map[string]string {
+	t.Helper()
+
+	files, tree := map[string]string{}, os.DirFS(dir)
+
+	err := fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+
+		content, err := fs.ReadFile(tree, path)
+		files[path] = string(content)
+
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return files
 }

@@ -39,8 +39,36 @@ type change struct {
 	since        string // the release that recorded the shape older in state.lock
 }
 
+// Check returns an error if the state tests report a service that cannot start. It writes no file. Tests that fail or do not
+// compile are left to the run that freezes, which shows their output.
+func Check(ctx context.Context, o Options) error {
+	reports, _ := o.probe(ctx, nil)
+
+	return startable(reports)
+}
+
+// startable returns the reasons for which a node would refuse the reported definitions, or nil.
+func startable(reports []stateprobe.Report) error {
+	var reasons []string
+
+	for i := range reports {
+		reasons = append(reasons, reports[i].Refusal)
+		for _, s := range reports[i].Schemas {
+			reasons = append(reasons, reports[i].Problems[s.Name])
+		}
+	}
+
+	slices.Sort(reasons)
+
+	if text := strings.TrimSpace(strings.Join(slices.Compact(reasons), "\n")); text != "" {
+		return fmt.Errorf("%w: %s", stateprobe.ErrCannotStart, text)
+	}
+
+	return nil
+}
+
 // Write adds the missing versions and steps to the source. It first tests the edits with "go test -overlay", which
-// leaves the source untouched. If Write fails, no file has changed.
+// leaves the source untouched. It fails if the edited service could not start. If Write fails, no file has changed.
 func Write(ctx context.Context, o Options) error {
 	reports, err := o.probe(ctx, nil)
 	if err != nil {
@@ -48,8 +76,12 @@ func Write(ctx context.Context, o Options) error {
 	}
 
 	changes, err := changesIn(reports)
-	if err != nil || len(changes) == 0 {
+	if err != nil {
 		return err
+	}
+
+	if len(changes) == 0 {
+		return startable(reports)
 	}
 
 	steps, err := planSteps(changes, o.Answers)
@@ -73,7 +105,10 @@ func Write(ctx context.Context, o Options) error {
 		return err
 	}
 
-	if err := o.verify(ctx, files, changes); err != nil {
+	switch err := o.verify(ctx, files, changes); {
+	case errors.Is(err, stateprobe.ErrCannotStart):
+		return err
+	case err != nil:
 		return fmt.Errorf("the generated steps do not work; write them by hand: %w", err)
 	}
 
@@ -216,7 +251,7 @@ func writeOverlay(dir string, files []file) (string, error) {
 }
 
 // verify checks that the edited files give each changed schema one more version, that its steps lead
-// back to the frozen shape, and that no other version changes.
+// back to the frozen shape, that no other version changes, and that the service can start.
 func (o *Options) verify(ctx context.Context, files []file, changes []change) error {
 	reports, err := o.probe(ctx, files)
 	if err != nil {
@@ -238,7 +273,7 @@ func (o *Options) verify(ctx context.Context, files []file, changes []change) er
 		}
 	}
 
-	return nil
+	return startable(reports)
 }
 
 func (c *change) verify(after *stateprobe.Report, all []change) error {
