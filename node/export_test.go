@@ -76,3 +76,6 @@ func ForgeUpdate(n *Node, f handoff.Frame) {
 		r.Frame(&f, n.core.Lifecycle.Moment(), new(handoff.Effects))
 	})
 }
+
+// Connections returns the clients that the resources gate allows for.
+func Connections(n *Node) int { return n.release.Gates.Meter.Connections() }

@@ -184,6 +184,8 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	hijacked := hijack.NewTracker()
 	defer hijacked.Close()
 
+	n.release.Hijacked.Store(hijacked)
+
 	handler, enclose := traffic.InsideH2C(server.Handler)
 	server.Handler = handler
 

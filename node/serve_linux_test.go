@@ -133,3 +133,36 @@ func TestStopFailsNoRequestBehindH2CHandler(t *testing.T) {
 		t.Errorf("a request was neither answered nor refused: %v", err)
 	}
 }
+
+// A WebSocket's handler may leave the connection to other goroutines, which the resources gate must not take for a leak.
+func TestHijackedConnectionCountsAfterItsHandler(t *testing.T) {
+	t.Parallel()
+
+	type upgrade struct {
+		conn     io.WriteCloser
+		returned <-chan struct{}
+	}
+
+	upgraded := make(chan upgrade, 1)
+	server := &http.Server{Addr: fleettest.Addr(t), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			upgraded <- upgrade{conn, r.Context().Done()}
+
+			io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n")
+		}
+	})}
+
+	c := testcluster.NewLoopback(t)
+	n := c.LaunchWith(node.Config{Shards: 1, Kinds: []node.Kind{counterKind()}}, testcluster.NodeOptions{Server: server})
+	c.WaitReady(n)
+
+	_, err := n.Request(t.Context(), http.MethodGet, server.Addr, "")
+	fleettest.Must(t, err)
+
+	u := <-upgraded
+	<-u.returned
+
+	c.Await("the connection counts", func() bool { return node.Connections(n.Node) == 1 })
+	fleettest.Must(t, u.conn.Close())
+	c.Await("it no longer counts", func() bool { return node.Connections(n.Node) == 0 })
+}

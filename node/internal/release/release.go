@@ -2,6 +2,7 @@ package release
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -16,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/release/autorollout"
 	"github.com/segue-cluster/segue/node/internal/release/gates"
+	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"
 	"github.com/segue-cluster/segue/node/internal/release/replay"
@@ -70,6 +72,9 @@ type Subsystem struct {
 	Hooks     *hooks.Service
 	Rollouts  *autorollout.Driver // nil without a Policy
 
+	// Hijacked is set once the node serves HTTP.
+	Hijacked atomic.Pointer[hijack.Tracker]
+
 	checksAnswers bool
 }
 
@@ -81,8 +86,7 @@ func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 	s.Passed.Budget.Bytes = func() int { return traffic.BudgetUnder(c.Memory.Limit()) }
 
 	s.Preflight = newPreflight(&cfg.Stored, c, p)
-	s.Gates = newGates(cfg, s.Routes, c, p)
-	s.Gates.Declared = gates.Declare(cfg.ChangedRoutes, s.Preflight.Replays.Changes())
+	s.Gates = s.newGates(cfg, c, p)
 	s.Hooks = newHooks(cfg, c)
 	s.addReadiness(cfg, c, p)
 
@@ -222,11 +226,21 @@ func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *pref
 	return checker
 }
 
-func newGates(cfg *Config, routes *routestats.Stats, c *core.Subsystem, p *process.Subsystem) *gates.Evaluator {
+// clients counts the open requests, and the hijacked connections, which may outlive their requests.
+func (s *Subsystem) clients() int {
+	n := s.Routes.Open()
+	if t := s.Hijacked.Load(); t != nil {
+		n += t.Open()
+	}
+
+	return n
+}
+
+func (s *Subsystem) newGates(cfg *Config, c *core.Subsystem, p *process.Subsystem) *gates.Evaluator {
 	meter := &resources.Meter{
 		Turns:       func() uint64 { return c.Metrics.Turns.Sum().Count() },
-		Requests:    routes.Requests,
-		Connections: func() int { return cfg.Connections() + routes.Open() },
+		Requests:    s.Routes.Requests,
+		Connections: func() int { return cfg.Connections() + s.clients() },
 		Processes: func() (sum uint64) {
 			for _, count := range c.Lifecycle.Counts() {
 				sum += count
@@ -251,7 +265,8 @@ func newGates(cfg *Config, routes *routestats.Stats, c *core.Subsystem, p *proce
 		CredentialsFile: cfg.GateCredentialsFile,
 		Turns:           func() gate.Turns { return p.Stats.WithHangs(c.Metrics.Turns.Sum()) },
 		Counters:        p.Stats.ShardCounters,
-		Routes:          routes,
+		Routes:          s.Routes,
+		Declared:        gates.Declare(cfg.ChangedRoutes, s.Preflight.Replays.Changes()),
 		Meter:           meter,
 	}
 

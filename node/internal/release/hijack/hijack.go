@@ -124,7 +124,7 @@ func (t *Tracker) Notify() { close(t.stopping) }
 
 // Drain waits until the application has closed all hijacked connections, or ctx is done.
 func (t *Tracker) Drain(ctx context.Context) {
-	for t.open() > 0 && clock.Pause(ctx, pollInterval) {
+	for t.Open() > 0 && clock.Pause(ctx, pollInterval) {
 	}
 }
 
@@ -170,7 +170,8 @@ func (t *Tracker) remove(c net.Conn) {
 	delete(t.conns, c)
 }
 
-func (t *Tracker) open() int {
+// Open returns the number of hijacked connections that are still open.
+func (t *Tracker) Open() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

@@ -52,8 +52,8 @@ func TestSocketCountsUntilClosed(t *testing.T) {
 				t.Errorf("%d connections are retained while one is open, want at most 2", n)
 			}
 
-			if n := tracker.open(); n != 1 {
-				t.Errorf("open() = %d, want 1", n)
+			if n := tracker.Open(); n != 1 {
+				t.Errorf("Open() = %d, want 1", n)
 			}
 
 			tracker.Close()
