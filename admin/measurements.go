@@ -80,4 +80,7 @@ type ResourceUsage struct {
 	CPUCores        float64 `json:"cpu_cores"`
 	CallsPerSecond  float64 `json:"calls_per_second"` // HTTP requests, and turns other than timers
 	TimersPerSecond float64 `json:"timers_per_second"`
+
+	// FileDescriptors is nil if a node reports none, as with Segue 0.5.0.
+	FileDescriptors *uint64 `json:"file_descriptors,omitempty"`
 }

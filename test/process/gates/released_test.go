@@ -110,17 +110,45 @@ func TestLeaderOfTheReleasedVersion(t *testing.T) {
 	o.check()
 }
 
-// A leader on Segue 0.4.0 would wait for ever for the resources gate, so a newer node evaluates the gates.
-func TestResourcesGateUnderALeaderOfSegue040(t *testing.T) {
+// startReleased starts release 1.0.0 on the released version of Segue with an index. Later nodes run this version.
+func startReleased(t *testing.T, index int) *canary.Cluster {
+	t.Helper()
+
 	const service = "./test/canary/service"
 
 	c, out := canary.New(t), t.TempDir()
-	fleettest.Run(t, fleet.Build(fleettest.Checkout(t, fleettest.Released(t)[3], service), out, service))
+	fleettest.Run(t, fleet.Build(fleettest.Checkout(t, fleettest.Released(t)[index], service), out, service))
 	must(t, os.Rename(filepath.Join(out, "service"), filepath.Join(c.Dir, "released")))
 
 	c.Program = "released"
 	c.Start("1.0.0")
 	c.Program = "service"
+
+	return c
+}
+
+// A leader on Segue 0.5.0 reads the usage of newer nodes, and its summary lacks their file descriptors.
+func TestResourcesGateUnderALeaderOfSegue050(t *testing.T) {
+	c := startReleased(t, 4)
+	next := c.Start("1.0.1", "SEGUE_AUTO_ROLLOUT=true", "SEGUE_ROLLOUT_GATES=answers,resources", "SEGUE_ROLLOUT_STAGE_TIME=10m")
+
+	c.Await(func(admin.Rollout) bool {
+		ro, err := next.Admin.Rollout(t.Context(), 0)
+		if err != nil || ro.Measurements == nil || ro.Measurements.Resources == nil {
+			return false
+		}
+
+		if r := ro.Measurements.Resources; r.New.Goroutines == 0 || r.Old.FileDescriptors != nil {
+			t.Errorf("got %+v", r)
+		}
+
+		return true
+	})
+}
+
+// A leader on Segue 0.4.0 would wait for ever for the resources gate, so a newer node evaluates the gates.
+func TestResourcesGateUnderALeaderOfSegue040(t *testing.T) {
+	c := startReleased(t, 3)
 	next := c.Start("1.0.1", "SEGUE_AUTO_ROLLOUT=true", "SEGUE_ROLLOUT_GATES=errors,resources", "SEGUE_ROLLOUT_STAGE_TIME=1s", "SEGUE_ROLLOUT_BAKE=1s")
 
 	c.Await(func(ro admin.Rollout) bool { return ro.Phase == admin.Completed })

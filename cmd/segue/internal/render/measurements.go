@@ -37,12 +37,17 @@ func (p *Printer) MeasurementsText(m *admin.Measurements) (text string) {
 
 func resourceTable(r *admin.ResourceComparison) *Table {
 	t := &Table{Columns: []Column{{Name: "RESOURCES"}}}
-	for _, name := range []string{"NODES", "LIVE HEAP", "GOROUTINES", "CPU CORES", "CALLS/S", "TIMERS/S"} {
+	for _, name := range []string{"NODES", "LIVE HEAP", "GOROUTINES", "OPEN FILES", "CPU CORES", "CALLS/S", "TIMERS/S"} {
 		t.Columns = append(t.Columns, Column{Name: name, Right: true})
 	}
 
 	add := func(name string, u admin.ResourceUsage) {
-		t.Add(name, strconv.Itoa(u.Nodes), Bytes(u.HeapBytes), phrase.Count(u.Goroutines),
+		files := "-"
+		if u.FileDescriptors != nil {
+			files = phrase.Count(*u.FileDescriptors)
+		}
+
+		t.Add(name, strconv.Itoa(u.Nodes), Bytes(u.HeapBytes), phrase.Count(u.Goroutines), files,
 			fmt.Sprintf("%.2f", u.CPUCores), fmt.Sprintf("%.0f", u.CallsPerSecond), fmt.Sprintf("%.0f", u.TimersPerSecond))
 	}
 

@@ -15,11 +15,11 @@ func TestMeasurementsText(t *testing.T) {
 		Routes: []admin.RouteComparison{
 			{Pattern: "GET /a", Old: admin.RouteStats{Requests: 1200, Rejected: 3, P90MS: 2}, New: admin.RouteStats{Requests: 9, Failed: 9}},
 		},
-		Resources: &admin.ResourceComparison{New: admin.ResourceUsage{Nodes: 3, HeapBytes: 5 << 20, Goroutines: 400, CPUCores: 0.5}},
+		Resources: &admin.ResourceComparison{New: admin.ResourceUsage{Nodes: 3, HeapBytes: 5 << 20, Goroutines: 400, FileDescriptors: new(uint64(1407)), CPUCores: 0.5}},
 		NotJudged: []string{"room.vote", "room.\x1b[2J"},
 	})
 
-	for _, want := range []string{"GET /a 1,200 requests, 3 rejected, p90 2.00ms 9 requests, 9 failed", "new 3 5.0MiB 400 0.50", "room.vote"} {
+	for _, want := range []string{"GET /a 1,200 requests, 3 rejected, p90 2.00ms 9 requests, 9 failed", "new 3 5.0MiB 400 1,407 0.50", "0 - 0.00", "room.vote"} {
 		if !strings.Contains(strings.Join(strings.Fields(text), " "), want) || strings.Contains(text, "\x1b[2J") {
 			t.Errorf("the text lacks %q, or has an escape sequence: %q", want, text)
 		}

@@ -156,8 +156,13 @@ func routeStats(r paired.Requests) admin.RouteStats {
 }
 
 func resourceUsage(u *resources.Usage) admin.ResourceUsage {
-	return admin.ResourceUsage{
+	usage := admin.ResourceUsage{
 		Nodes: int(u.Nodes), HeapBytes: uint64(u.Heap), Goroutines: uint64(u.Goroutines),
 		CPUCores: u.Work.CPU, CallsPerSecond: u.Work.Calls, TimersPerSecond: u.Work.Timers,
 	}
+	if u.Descriptors != nil {
+		usage.FileDescriptors = new(u.Descriptors.Open)
+	}
+
+	return usage
 }

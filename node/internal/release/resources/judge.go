@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,10 +19,12 @@ const (
 	// The share of the first third's growth per call that the last third must keep. A cache slows down as it fills.
 	minPace = 0.75
 
-	spareGoroutines         = 500
-	goroutinesPerConnection = 4
-	heapPerConnection       = 64 << 10
-	smallHeap               = 256 * mebibyte // a smaller heap is cheap to collect, even if no leak is suspected
+	spareGoroutines          = 500
+	goroutinesPerConnection  = 4
+	spareDescriptors         = 500 // covers connection pools that fill
+	descriptorsPerConnection = 2   // its socket, and a file or a connection to a backend
+	heapPerConnection        = 64 << 10
+	smallHeap                = 256 * mebibyte // a smaller heap is cheap to collect, even if no leak is suspected
 )
 
 // A release is in a busy loop if it does workFactor times the old release's work for the same traffic, beyond these allowances.
@@ -38,6 +41,8 @@ type stock struct {
 	spare, perConnection float64
 	unit                 float64 // for display
 	unitName             string
+	estimated            bool // the old release's level was not measured
+	exhausted            bool // the new release is at a limit, so it cannot grow further
 }
 
 func heap(spare uint64) stock {
@@ -52,6 +57,24 @@ func goroutines() stock {
 		of: func(u *Usage) float64 { return u.Goroutines }, spare: spareGoroutines, perConnection: goroutinesPerConnection,
 		unit: 1, unitName: "goroutines",
 	}
+}
+
+// descriptors returns the stock of file descriptors over a window in which the new release has reported them.
+func (m *Monitor) descriptors(parts []part) stock {
+	return stock{
+		of: openDescriptors, spare: spareDescriptors, perConnection: descriptorsPerConnection, unit: 1, unitName: "file descriptors",
+		estimated: m.Summary.Before.Descriptors == nil || parts[len(parts)-1].to.old.Descriptors == nil,
+		exhausted: !slices.ContainsFunc(parts, func(p part) bool { return !p.to.next.Descriptors.Exhausted }),
+	}
+}
+
+// openDescriptors credits a release that reports no descriptors with one for everything that usually holds one.
+func openDescriptors(u *Usage) float64 {
+	if u.Descriptors == nil {
+		return u.Goroutines + u.Connections + u.Processes
+	}
+
+	return float64(u.Descriptors.Open)
 }
 
 // NeedsHeap reports whether the nodes should collect garbage, so that the next sample shows the heap's growth.
@@ -72,38 +95,30 @@ func (m *Monitor) Judge(spareHeap uint64) (failed bool, why string) {
 		return false, "not judged, because " + m.obstacle
 	}
 
-	var passed, open, excused []string
+	var (
+		passed  []string
+		reasons []string
+		omitted = map[string][]string{} // the checks that were left out, by reason
+	)
 
-	for _, check := range []struct {
-		name     string
-		window   time.Duration
-		measured bool
-		excused  bool
-		excess   func([]part) string
-	}{
-		{"heap", m.stage.heapWindow(), !m.heapOutdated(), false, func(p []part) string { return m.leak(p, heap(spareHeap)) }},
-		{"goroutines", m.stage.window(), true, false, func(p []part) string { return m.leak(p, goroutines()) }},
-		{"timers", m.stage.window(), true, m.Repaired != "", m.timerLoop},
-		{"CPU", m.stage.window(), m.Summary.Before.Work.CPU > 0, m.Repaired != "", m.busyLoop},
-	} {
-		if check.excused {
-			excused = append(excused, check.name)
+	for _, c := range m.checks(spareHeap) {
+		parts := m.thirds(c.window)
 
-			continue
-		}
+		if reason := cmp.Or(c.omitted, when(parts == nil, tooBrief)); reason != "" {
+			if omitted[reason] == nil {
+				reasons = append(reasons, reason)
+			}
 
-		parts := m.thirds(check.window)
-		if parts == nil || !check.measured {
-			open = append(open, check.name)
+			omitted[reason] = append(omitted[reason], c.name)
 
 			continue
 		}
 
-		if excess := check.excess(parts); excess != "" {
+		if excess := c.excess(parts); excess != "" {
 			return true, excess
 		}
 
-		passed = append(passed, check.name)
+		passed = append(passed, c.name)
 	}
 
 	var clauses []string
@@ -111,15 +126,44 @@ func (m *Monitor) Judge(spareHeap uint64) (failed bool, why string) {
 		clauses = append(clauses, "within limits: "+strings.Join(passed, ", "))
 	}
 
-	if len(open) > 0 {
-		clauses = append(clauses, "observed too briefly to judge: "+strings.Join(open, ", "))
-	}
-
-	if len(excused) > 0 {
-		clauses = append(clauses, "not judged, because the new release repairs "+m.Repaired+": "+strings.Join(excused, ", "))
+	for _, reason := range reasons {
+		clauses = append(clauses, reason+": "+strings.Join(omitted[reason], ", "))
 	}
 
 	return false, strings.Join(clauses, "; ") + m.starvation()
+}
+
+const tooBrief = "observed too briefly to judge"
+
+// A check judges one resource.
+type check struct {
+	name    string
+	window  time.Duration
+	omitted string              // why it cannot be judged, or ""
+	excess  func([]part) string // describes a failure, or returns ""
+}
+
+func (m *Monitor) checks(spareHeap uint64) []check {
+	window := m.stage.window()
+	repaired := when(m.Repaired != "", "not judged, because the new release repairs "+m.Repaired)
+	uncounted := when(slices.ContainsFunc(m.points, func(p point) bool { return p.next.Descriptors == nil }),
+		"not reported by a node of the new release")
+
+	return []check{
+		{"heap", m.stage.heapWindow(), when(m.heapOutdated(), tooBrief), func(p []part) string { return m.leak(p, heap(spareHeap)) }},
+		{"goroutines", window, "", func(p []part) string { return m.leak(p, goroutines()) }},
+		{"timers", window, repaired, m.timerLoop},
+		{"CPU", window, cmp.Or(repaired, when(m.Summary.Before.Work.CPU <= 0, tooBrief)), m.busyLoop},
+		{"file descriptors", window, uncounted, func(p []part) string { return m.leak(p, m.descriptors(p)) }},
+	}
+}
+
+func when(applies bool, reason string) string {
+	if applies {
+		return reason
+	}
+
+	return ""
 }
 
 // starvation returns a caveat if the new release always had work, but got less than half a core for it.
@@ -147,6 +191,12 @@ func (m *Monitor) leak(parts []part, s stock) string {
 		return ""
 	}
 
+	baseline := fmt.Sprintf("the old one needed %s%.0f", when(s.estimated, "an estimated "), needed/s.unit)
+	if s.exhausted {
+		return fmt.Sprintf("the new release holds %.0f %s, and a node has reached its limit; %s",
+			s.of(&whole.to.next)/s.unit, s.unitName, baseline)
+	}
+
 	explained := stateFactor*max(s.of(&whole.to.old)-s.of(&whole.from.old), 0) +
 		s.perConnection*max(whole.to.next.Connections-whole.from.next.Connections, 0)
 	if s.growth(&whole) <= explained+s.spare/2 {
@@ -169,8 +219,8 @@ func (m *Monitor) leak(parts []part, s stock) string {
 		return ""
 	}
 
-	return fmt.Sprintf("the new release grew from %.0f to %.0f %s in %.0fs and is still growing; the old one needed %.0f",
-		s.of(&whole.from.next)/s.unit, s.of(&whole.to.next)/s.unit, s.unitName, whole.seconds(), needed/s.unit)
+	return fmt.Sprintf("the new release grew from %.0f to %.0f %s in %.0fs and is still growing; %s",
+		s.of(&whole.from.next)/s.unit, s.of(&whole.to.next)/s.unit, s.unitName, whole.seconds(), baseline)
 }
 
 // noise returns the largest drop in the new release's readings of s since a time. Requests in flight can move any reading by as much.

@@ -23,7 +23,8 @@ type Meter struct {
 	Connections func() int
 	Processes   func() uint64
 
-	timers atomic.Uint64
+	timers      atomic.Uint64
+	descriptors descriptorCounter
 
 	mu                        sync.Mutex // guards the fields below
 	previous, current         mark       // the starts of the last two steps of history
@@ -67,7 +68,7 @@ func (m *Meter) Read(collect bool) *Reading {
 
 	u := Usage{
 		Nodes: 1, Heap: float64(live[0].Value.Uint64()), Goroutines: float64(runtime.NumGoroutine()),
-		Connections: float64(m.Connections()), Processes: float64(m.Processes()),
+		Connections: float64(m.Connections()), Processes: float64(m.Processes()), Descriptors: m.descriptors.read(),
 		Active: max(float64(live[1].Value.Uint64()+live[2].Value.Uint64())-1, 0),
 	}
 

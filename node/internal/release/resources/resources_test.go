@@ -24,7 +24,7 @@ func steady(program string, second, calls float64) *resources.Reading {
 	return &resources.Reading{
 		Program: program, Recent: resources.Work{CPU: 0.2, Calls: 100, Timers: 10},
 		Usage: resources.Usage{
-			Nodes: 1, Heap: 50 * mib, Goroutines: 200, Processes: 1000,
+			Nodes: 1, Heap: 50 * mib, Goroutines: 200, Processes: 1000, Descriptors: &resources.Descriptors{Open: 50},
 			Work: resources.Work{CPU: 0.2 * second, Calls: calls * second, Timers: 10 * second},
 		},
 	}
@@ -33,12 +33,16 @@ func steady(program string, second, calls float64) *resources.Reading {
 func TestJudge(t *testing.T) {
 	t.Parallel()
 
-	const fine = "within limits: heap, goroutines, timers, CPU"
+	const fine = "within limits: heap, goroutines, timers, CPU, file descriptors"
 
 	type changes []func(scene)
 
 	leak := func(s scene) { s.next.Heap += 4 * mib * s.second }
 	spawn := func(s scene) { s.next.Goroutines += 100 * s.second }
+	open := func(s scene) { s.next.Descriptors.Open += 80 * uint64(s.second) }
+	pool := func(s scene) { s.next.Descriptors.Open += 8 * uint64(s.second) }
+	exhaust := func(s scene) { s.next.Descriptors = &resources.Descriptors{Open: 1024, Exhausted: true} }
+	uncounted := func(s scene) { s.old.Descriptors = nil }
 	spin := func(s scene) { s.next.Work.CPU += s.second }
 
 	for name, tt := range map[string]struct {
@@ -61,6 +65,21 @@ func TestJudge(t *testing.T) {
 		"clients connect":          {changes{spawn, func(s scene) { s.next.Connections = 30 * s.second }}, false, fine},
 		"traffic surges":           {changes{spin, func(s scene) { s.next.Work.Calls *= 5 }}, false, fine},
 		"a burst of CPU":           {changes{func(s scene) { s.next.Work.CPU += 4 * min(s.second, 20) }}, false, fine},
+
+		"descriptor leak":            {changes{open}, true, "from 50 to 3250 file descriptors in 40s"},
+		"leak up to the limit":       {changes{exhaust}, true, "1024 file descriptors, and a node has reached its limit"},
+		"leak without a baseline":    {changes{open, uncounted}, true, "needed an estimated 1200"},
+		"sockets of clients":         {changes{open, func(s scene) { s.next.Connections = 40 * s.second }}, false, fine},
+		"backends of passed clients": {changes{open, func(s scene) { s.old.Descriptors.Open += 80 * uint64(s.second) }}, false, fine},
+		"clients up to the limit":    {changes{exhaust, func(s scene) { s.next.Connections = 800 }}, false, fine},
+		"a new pool fills":           {changes{pool}, false, fine},
+		"a large pool fills again":   {changes{open, func(s scene) { s.old.Descriptors.Open = 5000 }}, false, fine},
+		"a large pool fills quickly": {changes{func(s scene) { s.next.Descriptors.Open += 200 * uint64(min(s.second, 15)) }}, false, fine},
+		"files without a baseline":   {changes{pool, pool, pool, uncounted}, false, fine},
+		"a node counts no descriptors": {
+			changes{open, func(s scene) { s.New = append(s.New, &resources.Reading{Usage: resources.Usage{Nodes: 1}}) }},
+			false, "not reported by a node of the new release: file descriptors",
+		},
 
 		"starved loop":     {changes{func(s scene) { s.next.Active = 1 }}, false, "a busy loop is not ruled out"},
 		"early stage":      {changes{leak, func(s scene) { s.Stage.Last = false }}, false, "to judge: heap"},

@@ -1,5 +1,5 @@
-// Package resources implements the resources gate. A [Meter] measures the heap, goroutines and work of one node,
-// and a [Monitor], which is pure, compares the sums of two releases. See docs/internals/gates.md.
+// Package resources implements the resources gate. A [Meter] measures the heap, goroutines, file descriptors and work
+// of one node, and a [Monitor], which is pure, compares the sums of two releases. See docs/internals/gates.md.
 package resources
 
 // Usage describes a node, or the sum of several. It is part of the wire format.
@@ -11,12 +11,34 @@ type Usage struct {
 	Processes   float64 `msgpack:"p"`
 	Active      float64 `msgpack:"r"` // goroutines that run or wait for a processor, without the one that measures
 	Work        Work    `msgpack:"w"`
+
+	// Descriptors is nil if a node reports none: up to Segue 0.5.0, or on a platform that cannot count them.
+	Descriptors *Descriptors `msgpack:"d,omitempty"`
+}
+
+// Descriptors describes the file descriptors of a node, or of several. It is part of the wire format, and is never modified.
+type Descriptors struct {
+	Open      uint64 `msgpack:"o"`
+	Exhausted bool   `msgpack:"x,omitempty"` // a node is at or near its limit
+}
+
+func (d *Descriptors) plus(o *Descriptors) *Descriptors {
+	if d == nil || o == nil {
+		return nil
+	}
+
+	return &Descriptors{Open: d.Open + o.Open, Exhausted: d.Exhausted || o.Exhausted}
 }
 
 func (u Usage) plus(o Usage) Usage {
+	if u.Nodes == 0 {
+		return o
+	}
+
 	return Usage{
 		Nodes: u.Nodes + o.Nodes, Heap: u.Heap + o.Heap, Goroutines: u.Goroutines + o.Goroutines, Active: u.Active + o.Active,
 		Connections: u.Connections + o.Connections, Processes: u.Processes + o.Processes, Work: u.Work.plus(o.Work),
+		Descriptors: u.Descriptors.plus(o.Descriptors),
 	}
 }
 
