@@ -15,6 +15,7 @@ const (
 	Deadlock        Fault = "deadlock"   // the handler of one call in 50 takes a lock twice
 	MemoryLeak      Fault = "memory"     // each write retains a buffer
 	GoroutineLeak   Fault = "goroutines" // each write leaves goroutines behind
+	DescriptorLeak  Fault = "files"      // each write leaves files open
 	BusyLoop        Fault = "busy"       // a poller that the first connection starts never waits
 	WrongConversion Fault = "conversion" // a reversible step has the wrong factor
 )
@@ -35,7 +36,7 @@ func ClientFaults() []Fault { return []Fault{BrokenRoute, BrokenUpgrade, SocketP
 
 // Faults returns all faults.
 func Faults() []Fault {
-	return append(ClientFaults(), RarePanic, Deadlock, MemoryLeak, GoroutineLeak, BusyLoop, WrongConversion,
+	return append(ClientFaults(), RarePanic, Deadlock, MemoryLeak, GoroutineLeak, DescriptorLeak, BusyLoop, WrongConversion,
 		Lockout, UnexposedCall, MissingScript, RefusedLogin, LostRoute, EmptyPage, BrokenRPC)
 }
 
@@ -49,6 +50,7 @@ var evidence = map[Fault]string{
 	Deadlock:        `(errors|latency).*(vote|hung)`,
 	MemoryLeak:      `resources.*heap|latency.*say`,
 	GoroutineLeak:   `resources.*goroutines`,
+	DescriptorLeak:  `resources.*file descriptors`,
 	BusyLoop:        `resources.*CPU`,
 	WrongConversion: `answers`,
 	Lockout:         `errors: live room.read rejected`,

@@ -87,6 +87,14 @@ func onSay(t *node.Turn, r *room, l line) (none, error) {
 		}
 	}
 
+	if fault == rooms.DescriptorLeak {
+		for range 4 {
+			if f, err := os.Open(os.DevNull); err == nil {
+				time.AfterFunc(10*time.Minute, func() { _ = f.Close() })
+			}
+		}
+	}
+
 	r.Lines = append(r.Lines, l.ID)
 	r.Points++
 
