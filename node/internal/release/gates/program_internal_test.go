@@ -38,6 +38,8 @@ type program struct {
 	stateFactor             float64
 	cache, cacheCalls       float64 // bytes when full; calls that fill 63% of it
 	leak, goroutineLeak     float64 // per call
+	descriptorLeak          float64 // per call
+	pool                    float64 // connections when full; it fills with the cache
 	spin                    float64 // cores
 }
 
@@ -55,10 +57,11 @@ func newProgram(w *workload, seed uint64) *program {
 	return p
 }
 
-// evolve warms a cache, enlarges the state, removes a route and adds one.
+// evolve warms a cache and a connection pool, enlarges the state, removes a route and adds one.
 func (p *program) evolve() {
 	p.cache, p.cacheCalls = p.between(10, 1000)*mebibyte, p.between(2, 45)*p.w.rate
 	p.stateFactor, p.renamed = p.between(1.1, 3), p.rand.IntN(len(p.w.handlers))
+	p.pool = p.cache / mebibyte
 }
 
 // serve counts the request that made a call, given the share of traffic that goes to the new release.
@@ -124,12 +127,15 @@ func (p *program) read(share float64) (readings []*TurnsResponse) {
 	next.Goroutines = p.goroutineLeak * calls
 	next.Work.CPU += p.spin
 
+	held := [2]float64{0, p.descriptorLeak*calls - p.pool*math.Expm1(-calls/p.cacheCalls)}
 	history := float64(p.w.history)
 
 	for i, u := range p.usage {
 		u.Nodes = 1
 		u.Heap += 10*mebibyte + p.scratch*p.rand.Float64()
-		u.Goroutines += 100 + 2*u.Connections + p.between(1, p.w.rate)
+		busy := p.between(1, p.w.rate)
+		u.Goroutines += 100 + 2*u.Connections + busy
+		u.Descriptors = &resources.Descriptors{Open: uint64(40 + u.Connections + busy/10 + held[i])}
 
 		recent := resources.Work{CPU: u.Work.CPU / history, Calls: u.Work.Calls / history} // only the first is used
 		readings = append(readings, &TurnsResponse{Usage: &resources.Reading{Program: fmt.Sprint(i), Usage: u, Recent: recent}})

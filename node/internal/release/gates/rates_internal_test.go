@@ -213,6 +213,7 @@ func TestRates(t *testing.T) {
 		{"a rare route always fails", same, true, 20, 0.7, 1, func(p *program) { p.broken = rareHandler }},
 		{"each call leaks 64 KiB", same, false, 20, 0.7, 1, func(p *program) { p.leak = 64 << 10 }},
 		{"each call leaks a goroutine", same, false, 20, 0.7, 1, func(p *program) { p.goroutineLeak = 1 }},
+		{"each call leaks a file descriptor", same, false, 20, 0.7, 1, func(p *program) { p.descriptorLeak = 1 }},
 		{"a loop occupies one core", same, false, 20, 0.7, 1, func(p *program) { p.spin = 1 }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
