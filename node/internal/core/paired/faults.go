@@ -2,6 +2,7 @@ package paired
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/internal/text/phrase"
@@ -54,7 +55,7 @@ func (c *Counter) faults() Faults {
 func (c *Comparison) newFault(e *entry) Finding {
 	switch {
 	case e.byKey.occurred.has(Failed) && !e.oldFaults.Known: // any of those failures may have been a fault
-	case e.faults.Panics > 0 && !c.panickedBefore(e):
+	case e.faults.Panics > 0 && !c.mayHavePanicked(e):
 		f := Finding{Status: Proven, Cause: Panics, Why: fmt.Sprintf("%s had %s on the new release, and none on the old: %q",
 			Display(e.name), phrase.Plural(e.faults.Panics, "panic", "panics"), e.faults.Panic)}
 		if c.stage.Alone {
@@ -70,11 +71,13 @@ func (c *Comparison) newFault(e *entry) Finding {
 	return Finding{}
 }
 
-// panickedBefore reports whether an entry point has panicked on the old release, perhaps before it had a name.
-func (c *Comparison) panickedBefore(e *entry) bool {
-	if unnamed := c.entries[Route.Name(Unnamed)]; unnamed != nil && e.class != Handler && e.added() {
-		return unnamed.oldFaults.Panics > 0
+// mayHavePanicked reports whether an entry point has panicked on the old release, or may have done so without being counted.
+func (c *Comparison) mayHavePanicked(e *entry) bool {
+	if e.class == Handler || !e.added() {
+		return e.oldFaults.Panics > 0
 	}
 
-	return e.oldFaults.Panics > 0
+	unnamed := c.entries[Route.Name(Unnamed)]
+
+	return (unnamed != nil && unnamed.oldFaults.Panics > 0) || (e.class != Route && slices.ContainsFunc(c.sorted, (*entry).coarse))
 }

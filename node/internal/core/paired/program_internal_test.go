@@ -116,3 +116,27 @@ func TestFixes(t *testing.T) {
 		}
 	}
 }
+
+func TestPanicsOfAnEntryPointThatTheOldReleaseDidNotCount(t *testing.T) {
+	t.Parallel()
+
+	served, panics := Shards{{50}}, Faults{Known: true, Panics: 1}
+
+	for name, tt := range map[string]struct {
+		old  Runs
+		want Status
+	}{
+		"it is new":              {Runs{Shards: served, Clients: served}, Proven},
+		"it had no name":         {Runs{Shards: served, Clients: served, Faults: panics}, None},
+		"Segue 0.5.0 ignored it": {Runs{Shards: served}, None},
+	} {
+		var c Comparison
+
+		c.Seed(Reading{Route.Name(Unnamed): tt.old})
+		c.Advance(nil, Reading{Live.Name("room.say"): {Faults: panics}}, Stage{})
+
+		if got, why := worstOf(c.Errors(0.01, nil)); got != tt.want {
+			t.Errorf("%s: status %d (%s), want %d", name, got, why, tt.want)
+		}
+	}
+}
