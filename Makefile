@@ -133,8 +133,8 @@ badreleases: ## deploy ROLLOUTS releases that panic, hang or exit, without a sto
 	$(GO) test -tags e2e -count=1 -timeout=2h -parallel=3 -v -run TestBadReleases ./test/process/redeploy -args -rollouts $(or $(ROLLOUTS),50)
 
 .PHONY: trials platform-trials
-trials: ## deploy ten faulty releases and a sound one under HTTP and WebSocket clients; TRIALS selects some; leaks and loops need a quiet machine
-	$(GO) test -tags e2e -count=1 -timeout=40m -v -run '$(TRIALS)' ./test/rooms
+trials: ## deploy 17 faulty releases and a sound one under HTTP and WebSocket clients; TRIALS selects some; leaks and loops need a quiet machine
+	$(GO) test -tags e2e -count=1 -timeout=50m -v -run '$(TRIALS)' ./test/rooms
 
 platform-trials: image dist/systemd.tar ## deploy releases with faulty routes under Swarm and systemd; needs root and debootstrap
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-rooms ./test/rooms/service

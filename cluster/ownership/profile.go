@@ -24,7 +24,7 @@ type Profile struct {
 	// rollout keeps the node unready.
 	Rejected string `msgpack:"cr,omitempty"`
 	// Preparing is the progress of the automatic rollout that the node is about to start, such as that of its
-	// rehearsal. The other nodes of its release show it.
+	// rehearsal, or what its last stage waits for. Other nodes show it.
 	Preparing string `msgpack:"cp,omitempty"`
 
 	// LowMemory is set while the node declines incoming shards and mirrors.
