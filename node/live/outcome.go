@@ -42,7 +42,8 @@ func (s *socket) count(f *frame, run routestats.Run, err error) {
 		run.Outcome, run.Error = paired.Rejected, string(e.Code)+": "+e.Message
 
 		if p, ok := errors.AsType[*panicError](err); ok {
-			run.Outcome, run.Error, run.Panicked = paired.Failed, p.text, true
+			run.Outcome, run.Error = paired.Failed, p.text
+			run.Panicked = true
 		} else if e.Unknown || e.Code == segue.ErrInternal.Code() || e.Code == segue.ErrHandler.Code() {
 			run.Outcome = paired.Failed
 		}

@@ -16,7 +16,7 @@ func website(n *node.Node, mux *http.ServeMux) {
 
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		if fault != rooms.EmptyPage {
-			fmt.Fprint(w, "/assets/"+script)
+			_, _ = fmt.Fprint(w, "/assets/"+script)
 		}
 	})
 	mux.HandleFunc("GET /assets/{name}", func(w http.ResponseWriter, r *http.Request) {
@@ -24,7 +24,7 @@ func website(n *node.Node, mux *http.ServeMux) {
 			w.WriteHeader(http.StatusNotFound)
 		}
 
-		fmt.Fprint(w, "// the script")
+		_, _ = fmt.Fprint(w, "// the script")
 	})
 
 	if fault != rooms.LostRoute {

@@ -16,7 +16,8 @@ import (
 const stageTime = 15 * time.Second
 
 func automatic(cfg *node.Config, _ *http.Server) {
-	cfg.AutoRollout, cfg.Rollout.StageTime, cfg.Rollout.Bake = true, stageTime, stageTime
+	cfg.AutoRollout = true
+	cfg.Rollout.StageTime, cfg.Rollout.Bake = stageTime, stageTime
 }
 
 // only replaces all routes of a node.

@@ -84,7 +84,9 @@ func TestAPanicCannotBeAccepted(t *testing.T) {
 			s.old[0].Request(s.t.Context(), http.MethodPost, target(s.old[0], "/login"), "", "X-Forwarded-For", addressOf(client))
 		}}
 		s.deploy(v, only(handlers{"POST /login": func(http.ResponseWriter, *http.Request) { panic("a bug") }}), declares("POST /login", "Changed."),
-			func(_ *node.Config, server *http.Server) { server.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) })
+			func(_ *node.Config, server *http.Server) {
+				server.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+			})
 
 		ro := s.visitUntil(v, ended)
 		s.expectVerdict(ro, "panic")

@@ -52,7 +52,8 @@ func (c *Comparison) Baseline() Reading {
 	r := Reading{}
 	for name, e := range c.entries {
 		r[name] = Runs{
-			Shards: Shards(nil).Plus(e.byKey.baseline), Clients: Shards(nil).Plus(e.byClient.baseline), Lasting: e.lasting, Faults: e.oldFaults,
+			Shards: Shards(nil).Plus(e.byKey.baseline), Clients: Shards(nil).Plus(e.byClient.baseline),
+			Lasting: e.lasting, Faults: e.oldFaults,
 		}
 	}
 

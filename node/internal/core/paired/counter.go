@@ -124,7 +124,9 @@ func (c *Counter) Read() Runs {
 		})
 	}
 
-	r := Runs{Shards: s, Lasting: c.lasting.Load(), Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults()}
+	r := Runs{
+		Shards: s, Lasting: c.lasting.Load(), Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults(),
+	}
 
 	if groups := c.clients.Load(); groups != nil {
 		r.Clients = make(Shards, ClientGroups)
@@ -143,7 +145,9 @@ func (c *Counter) Recent() Runs {
 
 	r := c.Read()
 
-	return Runs{Shards: r.Shards.Since(c.previous.Shards), Clients: r.Clients.Since(c.previous.Clients), Lasting: r.Lasting, Faults: r.Faults}
+	return Runs{
+		Shards: r.Shards.Since(c.previous.Shards), Clients: r.Clients.Since(c.previous.Clients), Lasting: r.Lasting, Faults: r.Faults,
+	}
 }
 
 // Age tells the counter how much time has passed since the last call.

@@ -22,7 +22,8 @@ func (e *entry) judgeFew(m measure, env surroundings) test {
 		m.next = failures
 	}
 
-	bad, failed, works := seen.count(m.next), seen.count(failures), seen.without(m.former) > 0
+	bad, failed := seen.count(m.next), seen.count(failures)
+	works := seen.without(m.former) > 0
 
 	switch {
 	case bad == 0, m.excess(seen, h.pooled) <= m.limit:
@@ -63,8 +64,9 @@ func (e *entry) improbable(m measure) bool {
 // conclusive applies the exact test to an entry point without a success. Rejections count only for callers that had none on the
 // old release, and need three of them, or ten runs.
 func (e *entry) conclusive(m measure) bool {
-	seen, former, groups := e.seen(), e.byKey.pooled.proportion(m.former), e.callers()
-	bad, callers, regulars := seen.count(m.next), 0, false
+	seen, groups := e.seen(), e.callers()
+	bad, former := seen.count(m.next), e.byKey.pooled.proportion(m.former)
+	callers, regulars := 0, false
 
 	for group, c := range groups.periods[whole].shards {
 		before := groups.baseline.at(group)

@@ -73,7 +73,8 @@ func (c *Comparison) findings(examine func(*entry, surroundings) Finding) (list 
 	}
 
 	slices.SortStableFunc(list, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(b.Status, a.Status), cmp.Compare(b.Cause, a.Cause), cmp.Compare(a.class, b.class), cmp.Compare(b.excess, a.excess))
+		return cmp.Or(cmp.Compare(b.Status, a.Status), cmp.Compare(b.Cause, a.Cause),
+			cmp.Compare(a.class, b.class), cmp.Compare(b.excess, a.excess))
 	})
 
 	return list

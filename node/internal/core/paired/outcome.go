@@ -12,11 +12,11 @@ const (
 	Rejected                 // a declared error, an invalid message, a refusal or a 4xx status
 	Missing                  // no route has the path, as for a scanner
 
-	// Pages that the old release has rendered cause these two for a while, even if the new release is sound.
+	// Removed and Outdated come from pages of the old release for a while, even if the new release is sound.
 	Removed  // only the old release has the entry point
 	Outdated // a version of a file that clients of the old release ask for is missing
 
-	// These are successes where the old release has them too.
+	// Empty and the following forms of response are successes where the old release has them too.
 	Empty
 	Redirected
 	Unanswered

@@ -65,7 +65,8 @@ func (c *Comparison) Inherit(s *Summary) {
 
 func summarize(c Counts, unusual selection) Requests {
 	r := Requests{
-		Count: uint64(c.Runs()), Failed: uint64(c.count(failures)), Rejected: uint64(c.count(rejections)), Unusual: uint64(c.count(unusual)),
+		Count: uint64(c.Runs()), Failed: uint64(c.count(failures)), Rejected: uint64(c.count(rejections)),
+		Unusual: uint64(c.count(unusual)),
 	}
 
 	if timed := c.without(failures | rejections); timed > 0 {

@@ -269,7 +269,8 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	// then move without waiting for the stage to pass.
 	if ok, why := v.passed(ro, auto); !ok && hosts(t, ro.From) > 0 {
 		if v.lacksData(ro) && v.InPhase.Milliseconds() >= auto.StageTime {
-			why = fmt.Sprint("the gates have judged no handler or route; send traffic, or continue with: segue rollout resume ", ro.Revision)
+			why = fmt.Sprint("the gates have judged no handler or route; send traffic, or continue with: segue rollout resume ",
+				ro.Revision)
 
 			return Decision{Hold: readiness.Hold{Reason: withProgress(stage, why), Progress: why}}
 		}

@@ -148,7 +148,8 @@ func (a *audience) act(b *browser) {
 func (a *audience) logIn(b *browser) {
 	b.clumsy = a.chance(a.mistypes) || (b.clumsy && a.chance(0.5))
 	if a.send(b.client, http.MethodPost, "/login", queryIf(b.clumsy, "wrong")) == http.StatusOK {
-		b.typing, b.page, b.expires = false, nil, a.now+int(a.session*a.rand.ExpFloat64())
+		b.typing, b.page = false, nil
+		b.expires = a.now + int(a.session*a.rand.ExpFloat64())
 	}
 }
 

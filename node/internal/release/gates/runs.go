@@ -114,7 +114,8 @@ func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs
 
 		packed := pack(name, read(handlers[name]), q.Detailed)
 		r.Handlers = append(r.Handlers, packed)
-		size += len(name) + len(packed.Shards) + len(packed.Clients) + len(packed.Failure) + len(packed.Rejection) + len(packed.Faults.Panic)
+		size += len(name) + len(packed.Shards) + len(packed.Clients)
+		size += len(packed.Failure) + len(packed.Rejection) + len(packed.Faults.Panic)
 	}
 
 	return r

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// settleTime is how long clients may still use pages of the old release after their move, unless half of the stage is shorter.
+	// How long clients may still use pages of the old release after their move, unless half of the stage is shorter.
 	settleTime = 30 * time.Second
-	// maxExtension is how much longer the last wait of a rollout lasts while an entry point is suspect.
+	// How much longer the last wait of a rollout lasts while an entry point is suspect.
 	maxExtension = 2 * time.Minute
 )
 
@@ -25,7 +25,9 @@ func progressOf(ro *ownership.Rollout, inPhase time.Duration) paired.Stage {
 	case s.Length < 0: // an operator ends the wait
 		return paired.Stage{Settled: inPhase >= settleTime}
 	default:
-		return paired.Stage{Settled: inPhase >= min(s.Length/2, settleTime), Last: s.Last, Overdue: s.Last && inPhase >= s.Length+maxExtension}
+		return paired.Stage{
+			Settled: inPhase >= min(s.Length/2, settleTime), Last: s.Last, Overdue: s.Last && inPhase >= s.Length+maxExtension,
+		}
 	}
 }
 
@@ -59,10 +61,12 @@ func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
 	switch {
 	case worst.Status == paired.None:
 	case worst.Status >= paired.Proven:
-		f.verdict, f.why, f.idle = gate.Fail, worst.Why+others(f.entries), false
+		f.verdict, f.idle = gate.Fail, false
+		f.why = worst.Why + others(f.entries)
 		f.final = worst.Status == paired.Final || p.stage.Overdue
 	case worst.Status == paired.Suspected, f.holds:
-		f.verdict, f.why, f.idle = gate.NoData, worst.Why+"; waiting for more data", false
+		f.verdict, f.idle = gate.NoData, false
+		f.why = worst.Why + "; waiting for more data"
 	default:
 		f.why = worst.Why + "; too little to judge"
 	}

@@ -46,7 +46,8 @@ func protocolOf(r *http.Request) rpcProtocol {
 	case r.Method != http.MethodPost:
 	case mediaType == "application/grpc":
 		return grpc
-	case strings.HasPrefix(mediaType, "application/grpc-web"), mediaType == "application/connect", r.Header.Get("Connect-Protocol-Version") != "":
+	case strings.HasPrefix(mediaType, "application/grpc-web"), mediaType == "application/connect",
+		r.Header.Get("Connect-Protocol-Version") != "":
 		return otherRPC
 	}
 
@@ -147,7 +148,7 @@ var rpcCodes = map[string]struct {
 	name    string
 	outcome paired.Outcome
 }{
-	"1":  {"CANCELLED", paired.Rejected}, //nolint:misspell // gRPC's spelling
+	"1":  {"CANCELLED", paired.Rejected},
 	"2":  {"UNKNOWN", paired.Failed},
 	"3":  {"INVALID_ARGUMENT", paired.Rejected},
 	"4":  {"DEADLINE_EXCEEDED", paired.Failed},

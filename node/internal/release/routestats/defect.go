@@ -19,7 +19,8 @@ func defectOf(q *request, r *response) string {
 		return "the page ends before </html>"
 	case !r.complete && !r.flushed && r.mediaType == "text/event-stream":
 		return "the events are not flushed"
-	case (extension == ".js" || extension == ".mjs") && !strings.Contains(r.mediaType, "script"), extension == ".css" && r.mediaType != "text/css":
+	case (extension == ".js" || extension == ".mjs") && !strings.Contains(r.mediaType, "script"),
+		extension == ".css" && r.mediaType != "text/css":
 		return "the Content-Type does not fit the file"
 	}
 

@@ -74,7 +74,8 @@ func (e *exchange) responds(w http.ResponseWriter, status int) {
 // begin notes the first status. The caller holds e.mu.
 func (e *exchange) begin(status int) {
 	r := &e.response
-	r.status, r.pattern, r.took, r.abandoned = status, e.served.Pattern, e.elapsed(), e.clientLeft()
+	r.status, r.pattern = status, e.served.Pattern
+	r.took, r.abandoned = e.elapsed(), e.clientLeft()
 }
 
 func (e *exchange) clientLeft() bool { return e.cutOff || e.request.canceled() != nil }

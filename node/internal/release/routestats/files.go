@@ -55,7 +55,8 @@ func stemOf(file string) (stem string, versioned bool) {
 	extension := path.Ext(file)
 
 	switch extension {
-	case ".js", ".mjs", ".css", ".map", ".wasm", ".woff", ".woff2", ".ttf", ".svg", ".png", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".ico":
+	case ".js", ".mjs", ".css", ".map", ".wasm", ".woff", ".woff2", ".ttf",
+		".svg", ".png", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".ico":
 	default:
 		return "", false
 	}
