@@ -28,7 +28,7 @@ func (pf *Checker) countAll(ctx context.Context) (census, error) {
 
 	answers, err := peer.All(ctx, slices.Collect(maps.Keys(owners)),
 		func(ctx context.Context, _ int, owner segue.NodeID) (*CountResponse, error) {
-			return OpCount.Ask(ctx, pf.Peers, owner, &CountRequest{})
+			return askSource(ctx, pf, owner, func() (*CountResponse, error) { return OpCount.Ask(ctx, pf.Peers, owner, &CountRequest{}) })
 		})
 	if err != nil {
 		return nil, err

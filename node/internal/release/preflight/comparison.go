@@ -55,12 +55,17 @@ func (pf *Checker) plannedKinds(
 			continue
 		}
 
-		seen[m.Release] = true
+		answer, err := askSource(ctx, pf, m.Node, func() (*[]admin.PlannedKind, error) {
+			kinds, err := pf.compared(ctx, m, next)
 
-		kinds, err := pf.compared(ctx, m, next)
+			return &kinds, err
+		})
 		if err != nil {
 			return nil, err
 		}
+
+		kinds := *answer
+		seen[m.Release] = len(kinds) > 0
 
 		processes := pf.ofRelease(counts, m.Release)
 		for i := range kinds {

@@ -57,7 +57,9 @@ func (pf *Checker) oversizedProcesses(ctx context.Context, release string) ([]ad
 	defer end()
 
 	answers, err := peer.All(ctx, from, func(ctx context.Context, i int, owner ownership.Member) (*MeasureResponse, error) {
-		a, err := OpMeasure.Ask(ctx, pf.Peers, owner.Node, &MeasureRequest{To: to[i%len(to)].Node})
+		a, err := askSource(ctx, pf, owner.Node, func() (*MeasureResponse, error) {
+			return OpMeasure.Ask(ctx, pf.Peers, owner.Node, &MeasureRequest{To: to[i%len(to)].Node})
+		})
 
 		switch {
 		case errors.Is(err, segue.ErrUnsupported): // an older version of Segue

@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/throttle"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
+	"github.com/segue-cluster/segue/node/internal/core/job"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/major"
@@ -96,7 +97,7 @@ func (pf *Checker) Check(ctx context.Context, release string, restart ...string)
 // compareAll compares every kind between the sources and the targets, and returns the distinct reasons to refuse
 // the rollout.
 func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member, restart []string) ([]error, error) {
-	old, err := pf.Editions(ctx, from)
+	old, err := pf.sourceEditions(ctx, from)
 	if err != nil {
 		return nil, err
 	}
@@ -166,21 +167,53 @@ type Edition struct {
 
 // Editions asks nodes for their schemas and returns the distinct editions.
 func (pf *Checker) Editions(ctx context.Context, members []ownership.Member) ([]Edition, error) {
-	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (Edition, error) {
-		manifests, err := pf.Peers.ManifestsOf(ctx, m.Node)
-
-		return Edition{m.Release, manifests}, err
+	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (*Edition, error) {
+		return pf.editionOf(ctx, &m)
 	})
 
-	var list []Edition
+	return distinct(answers), err
+}
 
-	for _, a := range answers {
-		if !slices.ContainsFunc(list, func(b Edition) bool { return reflect.DeepEqual(a, b) }) {
-			list = append(list, a)
+// sourceEditions is [Checker.Editions] for the sources of a rollout, which may be restarting.
+func (pf *Checker) sourceEditions(ctx context.Context, sources []ownership.Member) ([]Edition, error) {
+	var waiting atomic.Pointer[string]
+
+	waiting.Store(new(""))
+
+	end := job.Step(ctx, func(context.Context) string { return *waiting.Load() })
+	defer end()
+
+	answers, err := peer.All(ctx, sources, func(ctx context.Context, _ int, m ownership.Member) (*Edition, error) {
+		return askSource(ctx, pf, m.Node, func() (*Edition, error) {
+			e, err := pf.editionOf(ctx, &m)
+			if err != nil {
+				waiting.Store(new("node " + m.Name + " is not responding"))
+			}
+
+			return e, err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	return distinct(slices.DeleteFunc(answers, func(e *Edition) bool { return e.Manifests == nil })), nil
+}
+
+func (pf *Checker) editionOf(ctx context.Context, m *ownership.Member) (*Edition, error) {
+	manifests, err := pf.Peers.ManifestsOf(ctx, m.Node)
+
+	return &Edition{m.Release, manifests}, err
+}
+
+func distinct(editions []*Edition) (list []Edition) {
+	for _, a := range editions {
+		if !slices.ContainsFunc(list, func(b Edition) bool { return reflect.DeepEqual(*a, b) }) {
+			list = append(list, *a)
 		}
 	}
 
-	return list, err
+	return list
 }
 
 // Warnings returns the warnings for an operator who starts a rollout.

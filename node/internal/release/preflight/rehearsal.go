@@ -276,7 +276,7 @@ func (x *rehearsal) state() admin.Rehearsal {
 // result returns the final report. It counts the processes again, to reveal those that were created after their
 // shard was rehearsed.
 func (x *rehearsal) result(ctx context.Context, moves []ownership.Move) admin.Rehearsal {
-	if counts, err := x.recount(ctx); err != nil {
+	if counts, err := x.svc.countAll(ctx); err != nil {
 		x.leave("final process count: %v", err)
 	} else {
 		x.report.Processes = counts.of(moves)

@@ -60,7 +60,7 @@ func (pf *Checker) restartRefusals(members []ownership.Member, restarts map[stri
 func (pf *Checker) restartsTo(ctx context.Context, release string) (map[string]notes.Restart, error) {
 	from, to := pf.Peers.SplitByRelease(release)
 
-	old, err := pf.Editions(ctx, from)
+	old, err := pf.sourceEditions(ctx, from)
 	if err != nil {
 		return nil, err
 	}

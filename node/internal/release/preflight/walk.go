@@ -19,7 +19,7 @@ import (
 const (
 	// The time between two attempts at a shard whose owner does not answer or changes.
 	shardPause = 250 * time.Millisecond
-	// How long a rehearsal goes on without an answer from any owner, so that it outlasts their restarts. If it had
+	// How long a check waits for one owner, and a rehearsal for any owner, so that they outlast restarts. If they had
 	// to start over after each crash, the fix for a release that crashes in a loop would never be rolled out.
 	ownerWait = 20 * time.Second
 	// How many shards of a route (a source and a target) may fail in a row before its remaining shards are
@@ -152,16 +152,6 @@ func (x *rehearsal) backOff(ctx context.Context) bool {
 	x.mu.Unlock()
 
 	return silent < ownerWait && !x.over() && clock.Pause(ctx, shardPause)
-}
-
-// recount counts the processes, and waits for owners that are restarting.
-func (x *rehearsal) recount(ctx context.Context) (census, error) {
-	for {
-		counts, err := x.svc.countAll(ctx)
-		if err == nil || peer.Permanent(err) || !x.backOff(ctx) {
-			return counts, err
-		}
-	}
 }
 
 // ask lets the present owner of the first shard rehearse some of the moves.
