@@ -11,7 +11,7 @@ import (
 
 // Automatic holds the parameters of a rollout that the target release's nodes drive. The parameters are stored in
 // the rollout's request ID. The StageTime in the rollout's own record is set to [MaxStageTime], one week, so that
-// a leader of any version evaluates the gates but leaves it to those nodes to start the next stage.
+// a leader of any version acts on failed gates but leaves it to those nodes to start the next stage.
 type Automatic struct {
 	Revision  segue.Revision // revision that the rollout must get; otherwise the request is stale
 	Replicas  int            // number of nodes that are being replaced

@@ -10,7 +10,7 @@ const maxCrashes = 1024
 
 // A crashLog derives crashes from the cluster's events. A node crashed if it was fenced or joined
 // again without draining or leaving first. Every node has the events, so the count survives a change
-// of leader.
+// of the evaluating node.
 type crashLog struct {
 	index    uint64          // Raft index of the last event
 	draining map[string]bool // by name, for all running nodes

@@ -119,7 +119,7 @@ const OpGates = peer.Op[VerdictRequest, VerdictResponse](peer.MethodGates)
 func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictResponse, error) {
 	r := verdictResponse(ev.latest())
 	r.Declines = ev.declines.Load()
-	r.Resources = true
+	r.Resources, r.Seniority = true, true
 
 	return r, nil
 }

@@ -64,6 +64,8 @@ type totals struct {
 	Old       TurnsResponse `msgpack:"o"`
 	New       TurnsResponse `msgpack:"n"`
 	Overview  *overview     `msgpack:"v,omitempty"`
+
+	ObservedMS int64 `msgpack:"b,omitempty"` // the part of ElapsedMS that the evaluating node sampled itself
 }
 
 // VerdictRequest asks a node for the latest verdict of the gates.
@@ -82,6 +84,7 @@ type VerdictResponse struct {
 	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
 
 	Resources bool `msgpack:"u,omitempty"` // the node knows the resources gate
+	Seniority bool `msgpack:"s,omitempty"` // the node follows the order of [candidates]; up to Segue 0.5.0, the leader comes first
 }
 
 type gateResult struct {

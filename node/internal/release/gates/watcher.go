@@ -36,8 +36,9 @@ type watched struct {
 	observation gate.Observation
 	evaluation  *evaluation
 	sampler     sampler
-	unfit       map[segue.Incarnation]bool // members whose Segue lacks a gate, or that lack the credentials for a gate's URL
+	unfit       map[segue.Incarnation]bool // members that run Segue 0.5.0 or earlier, or that lack the credentials for a gate's URL
 	ended       bool
+	observedMS  int64 // time covered by the samples that this node took itself
 
 	updated   int64     // time of the rollout's last change of phase or stage, in Unix milliseconds
 	updatedAt time.Time // when this node saw that change
@@ -182,16 +183,16 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 
 	c := w.current
 
-	i := slices.IndexFunc(members, func(m member) bool { return m.Node == leader })
-	if i < 0 {
-		return true
-	}
+	list := candidates(members, leader)
 
-	for _, m := range append([]member{members[i]}, members...) {
+	for i, m := range list {
+		// If no node has credentials for all gate URLs, the leader evaluates the gates that it can.
+		lastResort := i == len(list)-1 && m.Node == leader
+
 		switch self := m.Node == w.ev.Cluster.ID(); {
-		case self && !w.ev.declines.Load():
+		case self && (lastResort || !w.ev.declines.Load()):
 			return false
-		case self, c.unfit[m.Inc]:
+		case self, c.unfit[m.Inc] && !lastResort:
 			continue
 		}
 
@@ -203,7 +204,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 				Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding", Holds: c.judgement.Holds,
 			}
 		case err != nil:
-		case r.Totals == nil, r.Declines && r.Revision == ro.Revision, !r.Resources && c.evaluation.judgesResources():
+		case r.Totals == nil, !lastResort && (!r.Seniority || (r.Declines && r.Revision == ro.Revision)):
 			c.unfit[m.Inc] = true
 
 			continue
@@ -222,7 +223,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		return true
 	}
 
-	return leader != w.ev.Cluster.ID() // no node has credentials for all gate URLs, so the leader evaluates the gates that it can
+	return true
 }
 
 // evaluate samples the members and runs the gates. After the bake and during a rollback it keeps the last verdict.
@@ -245,8 +246,10 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 
 	sampling.Wait()
 
+	before := c.totals.ElapsedMS
 	c.totals = c.sampler.add(c.totals, ro, members, readings, time.Now())
-	c.totals.Step = stepOf(ro)
+	c.observedMS += c.totals.ElapsedMS - before
+	c.totals.Step, c.totals.ObservedMS = stepOf(ro), c.observedMS
 	c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
 
 	if runs := c.sampler.history(ro.From, members); len(runs) > 0 {
@@ -298,9 +301,8 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	c.judgement = j
 }
 
-// advance proposes the commands that follow from the verdict, in place of a leader that cannot evaluate the gates.
-// A leader on Segue 0.1.0 would never act on this verdict: it does not fetch it, and can itself neither count
-// crashes nor decrypt credentials.
+// advance proposes the commands that follow from the verdict. The leader would act on it only after its next copy,
+// and one on Segue 0.5.0 or earlier may never fetch it.
 func (w *watcher) advance(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()

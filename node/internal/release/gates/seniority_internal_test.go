@@ -1,0 +1,34 @@
+package gates
+
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/wire/wiretest"
+)
+
+func TestCandidates(t *testing.T) {
+	t.Parallel()
+
+	leader, got := segue.NodeID{1}, ""
+
+	for _, m := range candidates([]member{
+		{Member: ownership.Member{Name: "keeper"}},
+		{Member: ownership.Member{Name: "suspended", Hosting: true, Suspended: true}},
+		{Member: ownership.Member{Name: "host", Hosting: true}},
+		{Member: ownership.Member{Name: "leader", Hosting: true, Node: leader}},
+	}, leader) {
+		got += " " + m.Name
+	}
+
+	if want := " host leader keeper leader"; got != want {
+		t.Errorf("candidates = %q, want %q", got, want)
+	}
+}
+
+func TestSeniorityOnTheWire(t *testing.T) {
+	t.Parallel()
+
+	wiretest.Message(t, "verdict_seniority", &VerdictResponse{Seniority: true, Totals: &totals{ElapsedMS: 5, ObservedMS: 3}})
+}
