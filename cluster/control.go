@@ -42,6 +42,7 @@ const (
 	codeRewound                        // any member with a lease: record that the cluster has lost entries of the sender's log
 	codeProbeDisk                      // a voter: measure a write to its Raft log
 	codeJoining                        // leader: record that the sender is writing its Join to a slow disk
+	codeMissing                        // any node: report how long gossip has missed a node
 
 	codeEnd // follows the last opcode, and is never sent
 )
@@ -81,6 +82,7 @@ func (c *Cluster) controlHandlers() map[opcode]handler {
 		opRewound.handledBy(c.branch.recordRewind),
 		opProbeDisk.handledBy(c.disks.serveProbe),
 		opJoining.handledBy(c.serveJoining),
+		opMissing.handledBy(c.serveMissing),
 	} {
 		byCode[h.code] = h
 	}

@@ -58,6 +58,8 @@ func TestControlOnTheWire(t *testing.T) {
 		"name":        &nameBody{Name: "shop_1@h"},
 		"predecessor": &predecessorBody{Run: nodeBody{Node: id, Inc: 1, Start: 2}, Leader: id},
 		"disk":        &diskBody{Write: 1},
+		"missing-of":  &missingRequest{Node: id},
+		"missing":     &missingBody{For: 1},
 		"campaign":    &campaignBody{Term: 1},
 		"rewound":     &rewoundBody{Start: 1, Timeline: spans, Owned: []segue.ShardID{2}},
 		"branch":      &branchReport{Timeline: spans, Joined: true, Leased: true, Addr: "h:1"},

@@ -37,6 +37,7 @@ type votersWork struct {
 	config voters.Config
 
 	progress map[segue.NodeID]voters.Progress
+	missing  map[segue.NodeID]bool // see [votersWork.markMissing]
 	polls    int
 	changed  time.Time
 	advanced time.Time // time of the last successful change
@@ -44,7 +45,9 @@ type votersWork struct {
 }
 
 func newVotersWork(c *Cluster) *votersWork {
-	return &votersWork{c: c, progress: map[segue.NodeID]voters.Progress{}, changed: time.Now(), advanced: time.Now()}
+	return &votersWork{
+		c: c, progress: map[segue.NodeID]voters.Progress{}, missing: map[segue.NodeID]bool{}, changed: time.Now(), advanced: time.Now(),
+	}
 }
 
 // run polls the other nodes and changes the configuration as needed, until ctx is done.
@@ -131,6 +134,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	}
 
 	view.Wanted, view.Standbys = voters.Wanted(view.Table), v.c.standbyLimit()
+	v.markMissing(ctx, &view, timeout, even)
 
 	action = v.config.Next(view)
 	if _, member := view.Table.Members[action.Node]; !member && !v.c.votes(action.Node) &&
