@@ -30,8 +30,8 @@ type View struct {
 	// Settled is the latest rollout that had ended when the node joined, 0 for none.
 	Settled segue.Revision
 	// InPhase is how long the node has seen the current phase and stage of the active rollout,
-	// and UnderLeader how long it has seen the current leader.
-	InPhase, UnderLeader time.Duration
+	// and Observed how much of the rollout the Judgement covers.
+	InPhase, Observed time.Duration
 }
 
 // An Action is what a node should do next.
@@ -311,7 +311,7 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 		return true, ""
 	case j.Verdict != gate.Pass && !idle(&j):
 		return false, cmp.Or(j.Why, "the gates have not been evaluated yet")
-	case min(v.InPhase, v.UnderLeader) >= wait: // wait anew after a leader change, which may reset the gates' counts
+	case min(v.InPhase, v.Observed) >= wait: // a node that takes over the gates counts the runs afresh
 		return true, ""
 	}
 

@@ -25,7 +25,7 @@ func policy() autorollout.Policy {
 type world struct{ autorollout.View }
 
 func newWorld(replicas int) *world {
-	w := &world{autorollout.View{Table: ownership.New(), Policy: policy(), InPhase: stageTime, UnderLeader: stageTime}}
+	w := &world{autorollout.View{Table: ownership.New(), Policy: policy(), InPhase: stageTime, Observed: stageTime}}
 	w.Table.Shards = make([]ownership.Shard, 1)
 
 	for range replicas {
@@ -131,7 +131,7 @@ func TestDecide(t *testing.T) {
 		withdraw  = func(w *world) { w.end(ownership.RolledBack, "no node of release 2 is left").join("2") }
 		supersede = func(w *world) { w.join("3").end(ownership.RolledBack, "superseded with 3 by auto-rollout") }
 		early     = func(w *world) { w.InPhase = stageTime / 2 }
-		newLeader = func(w *world) { w.UnderLeader = time.Second }
+		takenOver = func(w *world) { w.Observed = time.Second }
 		stopOld   = func(w *world) {
 			for id, m := range w.Table.Members {
 				m.Draining = m.Release == "1"
@@ -158,7 +158,7 @@ func TestDecide(t *testing.T) {
 		"fail":                      {canary().judge(0, rollout.Judgement{Verdict: gate.Fail, Why: "errors"}), "wait"},
 		"idle":                      {canary().judge(0, idle), "next stage"},
 		"idle under 0.1.0":          {canary().judge(0, legacyIdle), "next stage"},
-		"idle under a new leader":   {canary().judge(0, idle).with(newLeader), "wait"},
+		"idle, a new evaluator":     {canary().judge(0, idle).with(takenOver), "wait"},
 		"URL without data":          {canary().judge(0, silent), "wait"},
 		"share reached":             {canary().judge(1, pass).with(early), "ready"},
 		"share reached, idle":       {canary().judge(1, idle).with(early), "wait"},

@@ -48,6 +48,7 @@ type Driver struct {
 	Backend   Backend
 	Judgement func() rollout.Judgement
 	Judged    func(segue.Revision) bool  // returns [View].Judged
+	Observed  func() time.Duration       // returns [View].Observed
 	Stored    func() string              // returns [View].Stored; optional
 	Explain   func(reason string) string // adds to a reason anything that keeps shards from moving
 	Log       *slog.Logger
@@ -57,8 +58,7 @@ type Driver struct {
 	mu       sync.Mutex // guards the fields below
 	joined   bool
 	settled  segue.Revision
-	phase    stopwatch[phaseID]
-	leader   stopwatch[segue.NodeID]
+	phase    stopwatch
 	progress string // status of the attempt to start a rollout
 }
 
@@ -69,13 +69,13 @@ type phaseID struct {
 	updated  int64
 }
 
-// A stopwatch measures how long a value has stayed the same.
-type stopwatch[T comparable] struct {
-	value T
+// A stopwatch measures how long the phase has stayed the same.
+type stopwatch struct {
+	value phaseID
 	since time.Time
 }
 
-func (s *stopwatch[T]) observe(value T) time.Duration {
+func (s *stopwatch) observe(value phaseID) time.Duration {
 	if s.since.IsZero() || value != s.value {
 		s.value, s.since = value, time.Now()
 	}
@@ -131,7 +131,7 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 
 	return Decide(&View{
 		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled, Stored: d.stored(),
-		InPhase: d.phase.observe(phase), UnderLeader: time.Since(d.leader.since), Judged: d.Judged(phase.revision),
+		InPhase: d.phase.observe(phase), Observed: d.Observed(), Judged: d.Judged(phase.revision),
 	})
 }
 
@@ -164,12 +164,6 @@ func (d *Driver) Run(ctx context.Context) {
 	roster.Go(func() { d.keepRoster(ctx) })
 
 	for wait := time.Duration(0); clock.Pause(ctx, wait) && !d.Lifecycle.Draining.Load(); {
-		leader, _, _ := d.Cluster.Leader()
-
-		d.mu.Lock()
-		d.leader.observe(leader)
-		d.mu.Unlock()
-
 		wait = decideEvery
 
 		switch err := d.act(ctx, d.decide().Action); {
