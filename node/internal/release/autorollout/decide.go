@@ -29,6 +29,8 @@ type View struct {
 	Stored string
 	// Settled is the latest rollout that had ended when the node joined, 0 for none.
 	Settled segue.Revision
+	// MissingVoter names a voter that has not answered since the node joined, if there is one.
+	MissingVoter string
 	// InPhase is how long the node has seen the current phase and stage of the active rollout,
 	// and Observed how much of the rollout the Judgement covers.
 	InPhase, Observed time.Duration
@@ -61,6 +63,15 @@ func reject(format string, args ...any) Decision {
 
 // Decide returns whether a node may turn ready and what it should do for its release.
 func Decide(v *View) Decision {
+	d := v.decide()
+	if d.Hold.Reason == "" && v.endangersQuorum() {
+		return hold(d.Action, "waiting for voter %s to respond or to be replaced", v.MissingVoter)
+	}
+
+	return d
+}
+
+func (v *View) decide() Decision {
 	t := v.Table
 	release := t.Members[v.Self].Release
 	active, busy := t.Active()

@@ -132,6 +132,7 @@ func TestDecide(t *testing.T) {
 		supersede = func(w *world) { w.join("3").end(ownership.RolledBack, "superseded with 3 by auto-rollout") }
 		early     = func(w *world) { w.InPhase = stageTime / 2 }
 		takenOver = func(w *world) { w.Observed = time.Second }
+		noVoter   = func(w *world) { w.MissingVoter = "a" }
 		stopOld   = func(w *world) {
 			for id, m := range w.Table.Members {
 				m.Draining = m.Release == "1"
@@ -165,6 +166,12 @@ func TestDecide(t *testing.T) {
 		"share reached, a new node": {canary().judge(1, pass).join("2"), "next stage"},
 		"paused":                    {canary().judge(1, pass).end(ownership.Paused, ""), "wait"},
 		"old node restarts":         {canary().join("1"), "ready"},
+
+		"missing voter, next stage":    {canary().judge(0, pass).with(noVoter), "next stage"},
+		"missing voter, share reached": {canary().judge(1, pass).with(noVoter), "wait"},
+		"missing voter, completed":     {canary().own().end(ownership.Completed, "").with(noVoter), "wait"},
+		"missing voter, no old node":   {canary().own().end(ownership.Completed, "").with(stopOld).with(noVoter), "ready"},
+		"missing voter, old node":      {canary().join("1").with(noVoter), "ready"},
 
 		"completed with a held shard": {
 			canary().with(func(w *world) { w.Table.Shards = append(w.Table.Shards, w.Table.Shards[0]) }).own().end(ownership.Completed, ""), "ready",

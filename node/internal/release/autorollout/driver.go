@@ -60,6 +60,7 @@ type Driver struct {
 	settled  segue.Revision
 	phase    stopwatch
 	progress string // status of the attempt to start a rollout
+	missing  string // [View].MissingVoter
 }
 
 type phaseID struct {
@@ -131,7 +132,7 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 
 	return Decide(&View{
 		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled, Stored: d.stored(),
-		InPhase: d.phase.observe(phase), Observed: d.Observed(), Judged: d.Judged(phase.revision),
+		InPhase: d.phase.observe(phase), Observed: d.Observed(), Judged: d.Judged(phase.revision), MissingVoter: d.missing,
 	})
 }
 
@@ -158,10 +159,11 @@ func (d *Driver) Run(ctx context.Context) {
 		return
 	}
 
-	var roster sync.WaitGroup
-	defer roster.Wait()
+	var loops sync.WaitGroup
+	defer loops.Wait()
 
-	roster.Go(func() { d.keepRoster(ctx) })
+	loops.Go(func() { d.keepRoster(ctx) })
+	loops.Go(func() { d.findVoters(ctx) })
 
 	for wait := time.Duration(0); clock.Pause(ctx, wait) && !d.Lifecycle.Draining.Load(); {
 		wait = decideEvery
