@@ -44,6 +44,11 @@ type deployment struct {
 	pods     []*pod // oldest first, without those that got SIGTERM
 	stopping []*pod
 	launched int
+	patience time.Duration
+
+	equip   func(node.Config) node.Config // completes a pod's settings at each start
+	disturb func()                        // runs in each step; optional
+	paused  bool                          // the orchestrator neither creates nor terminates pods
 
 	writesPerTick int
 	writes        int
@@ -63,10 +68,16 @@ func simulate(t *testing.T, surge int, test func(d *deployment)) {
 func simulateFrom(t *testing.T, first node.Config, surge int, test func(d *deployment)) {
 	t.Helper()
 	t.Parallel()
+	simulateWith(t, first, surge, func(cfg node.Config) node.Config { return cfg }, test)
+}
+
+// simulateWith is simulateFrom with a function that completes the settings of each pod.
+func simulateWith(t *testing.T, first node.Config, surge int, equip func(node.Config) node.Config, test func(d *deployment)) {
+	t.Helper()
 
 	synctest.Test(t, func(t *testing.T) {
-		d := &deployment{Cluster: seguetest.New(t), t: t, surge: surge, template: first, everReady: map[string]bool{}}
-		d.oldUnready = map[string]bool{}
+		d := &deployment{Cluster: seguetest.New(t), t: t, surge: surge, template: first, equip: equip, everReady: map[string]bool{}}
+		d.oldUnready, d.patience = map[string]bool{}, patience
 		d.template.Voters = replicas
 
 		d.WaitReady(d.launch(d.template).Node)
@@ -87,7 +98,7 @@ func (d *deployment) launch(cfg node.Config) *pod {
 	d.launched++
 	cfg.Name, cfg.BalanceAfter = fmt.Sprint("pod", d.launched), time.Second
 
-	p := &pod{Node: d.Launch(cfg), cfg: cfg}
+	p := &pod{Node: d.Launch(d.equip(cfg)), cfg: cfg}
 	d.pods = append(d.pods, p)
 
 	return p
@@ -102,7 +113,7 @@ func (d *deployment) terminate(p *pod) {
 // crash kills a pod and restarts its container.
 func (d *deployment) crash(p *pod) {
 	d.Kill(p.Node)
-	p.Node = d.Launch(p.cfg)
+	p.Node = d.Launch(d.equip(p.cfg))
 	p.ready = false
 	p.why = ""
 }
@@ -116,6 +127,12 @@ func (d *deployment) readyPods() []*pod {
 }
 
 func (d *deployment) probe(p *pod) {
+	if !slices.Contains(d.Nodes(), p.Node) {
+		p.ready, p.why = false, "not running"
+
+		return
+	}
+
 	req, _ := http.NewRequestWithContext(d.t.Context(), http.MethodGet, "http://"+p.Addrs().Ops+"/readyz", nil)
 
 	resp, err := p.HTTPClient().Do(req)
@@ -150,6 +167,9 @@ func (d *deployment) step() {
 	}
 
 	plan := orchestrator.Reconcile(orchestrator.Deployment{Replicas: replicas, MaxSurge: d.surge}, d.pods, d.status)
+	if d.paused {
+		plan = orchestrator.Plan[*pod]{}
+	}
 
 	for _, p := range plan.Terminate {
 		d.terminate(p)
@@ -157,6 +177,10 @@ func (d *deployment) step() {
 
 	for range plan.Create {
 		d.launch(d.template)
+	}
+
+	if d.disturb != nil {
+		d.disturb()
 	}
 
 	d.write()
@@ -185,7 +209,7 @@ func (d *deployment) write() {
 func (d *deployment) until(what string, done func() bool) {
 	d.t.Helper()
 
-	for deadline := time.Now().Add(patience); !done(); d.step() {
+	for deadline := time.Now().Add(d.patience); !done(); d.step() {
 		if time.Now().After(deadline) {
 			for _, p := range d.pods {
 				d.t.Logf("%s: %s", p.Name(), p.why)
@@ -229,7 +253,16 @@ func (d *deployment) deploy(cfg node.Config) {
 	d.finish()
 }
 
-func (d *deployment) operator() *admin.Client { return d.pods[0].Admin() }
+// operator returns the client of the pod that has run longest.
+func (d *deployment) operator() *admin.Client {
+	for _, n := range d.Nodes() {
+		if slices.ContainsFunc(d.pods, func(p *pod) bool { return p.Node == n }) {
+			return n.Admin()
+		}
+	}
+
+	return d.pods[0].Admin()
+}
 
 // ledger returns the rollouts, oldest first.
 func (d *deployment) ledger() []admin.Rollout {

@@ -49,7 +49,8 @@ func TestSwarm(t *testing.T) {
 		p = withMemoryPressure(p)
 		p = withSlowDisks(withClockSkew(p))
 		p = withSuccessors(withFullStop(withFailover(p)))
-		p = withVersions(p) // last, because no later release would keep its schemas
+		p = withVersions(p) // no step may follow its own, because no later release would keep its schemas
+		p = withCrashLoop(p)
 
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
 			continue
