@@ -13,6 +13,7 @@ type Comparison struct {
 	entries map[string]*entry
 	sorted  []*entry // by name
 	stage   Stage
+	users   users
 	// controlHung is set once a handler has begun to hang on the old release, which suggests a shared cause.
 	controlHung bool
 }
@@ -44,6 +45,7 @@ func (c *Comparison) entry(name string) *entry {
 func (c *Comparison) Seed(history Reading) {
 	for name, r := range history {
 		c.entry(name).seed(r)
+		c.users.add(r.Clients)
 	}
 }
 
@@ -78,6 +80,7 @@ func (c *Comparison) Advance(former, next Reading, stage Stage) {
 	for _, r := range [...]Reading{former, next} {
 		for name := range r {
 			c.entry(name)
+			c.users.add(r[name].Clients)
 		}
 	}
 

@@ -25,19 +25,43 @@ const (
 	keptSuccesses = 0.5  // the factor by which successes may fall with the ordinary traffic
 )
 
+// users marks the groups of clients that have had a success at any entry point, on either release.
+type users [ClientGroups]bool
+
+func (u *users) add(groups Shards) {
+	for group, c := range groups[:min(len(groups), len(u))] {
+		u[group] = u[group] || c.without(failures|rejections) > 0
+	}
+}
+
+// among returns the runs of the marked groups.
+func (u *users) among(groups Shards) Shards {
+	marked := make(Shards, len(u))
+
+	for group, is := range u {
+		if is {
+			marked[group] = groups.at(group)
+		}
+	}
+
+	return marked
+}
+
 // callersExplain reports whether the callers, rather than the release, may have caused the rejections in a period.
-func (e *entry) callersExplain(h *series, which span, m measure, controlled, overdue bool) bool {
+func (e *entry) callersExplain(h *series, which span, m measure, controlled bool, env surroundings) bool {
 	p := h.periods[which]
 
 	switch {
-	case !controlled && h.additional(p, m, overdue):
+	case !controlled && h.additional(p, m, env.overdue):
 		return true
 	case h.strata != ofClients:
 		return false
-	case h.spread(p.shards, p.control, m) < 1, e.lasting && mostSucceed(p.shards, m.next):
+	case h.spread(p.shards, p.control, m) < 1, e.lasting && manySucceed(h.periods[whole].shards, m.next):
 		return true
 	case controlled:
 		return false
+	case h.total.without(m.former) > 0 && h.spread(env.users.among(p.shards), p.control, m) < 1:
+		return true
 	}
 
 	// A few paths that have worked on the new release may reject everybody now, as when a game has ended.
@@ -168,14 +192,14 @@ func perGroup(groups Shards, s selection) (p proportion) {
 	return p
 }
 
-// mostSucceed reports whether most groups of clients have had a success. A rollout makes the moved clients reconnect, and only
-// then do those with expired sessions notice, so neither the baseline nor the control has their rejections.
-func mostSucceed(groups Shards, bad selection) bool {
+// manySucceed reports whether over a quarter of the groups of clients have had a success. A rollout makes the moved clients reconnect,
+// and only then do those with expired sessions notice, so neither the baseline nor the control has their rejections.
+func manySucceed(groups Shards, bad selection) bool {
 	balance := 0
 
 	for _, c := range groups {
 		if c.without(bad) > 0 {
-			balance++
+			balance += 3
 		} else if c.Runs() > 0 {
 			balance--
 		}

@@ -15,7 +15,7 @@ func (e *entry) overall(status Status, m measure) test {
 }
 
 // judgeFew doubts an entry point that has had no success on the new release, or an unlikely number of bad runs among few. Once
-// the wait for further runs is overdue, the exact test decides on one without a success.
+// the wait for further runs is overdue, the exact test decides on one with mostly bad runs.
 func (e *entry) judgeFew(m measure, env surroundings) test {
 	h, seen := &e.byKey, e.seen()
 	if e.added() { // its rejections may be its purpose
@@ -34,7 +34,7 @@ func (e *entry) judgeFew(m measure, env surroundings) test {
 		return test{}
 	case works && (bad < minOverdue || !e.improbable(m)):
 		return test{}
-	case !works && env.overdue && e.conclusive(m):
+	case env.overdue && !works && e.conclusive(m), env.overdue && e.mostlyBad(m, env.users):
 		return e.overall(Final, m)
 	}
 
@@ -85,6 +85,18 @@ func (e *entry) conclusive(m measure) bool {
 	scan := !regulars && bad > minStreak*former.n
 
 	return chance(proportion{1, bad}, former) <= errorIfEqual && (failed || (!scan && (callers > minOverdue || bad >= minStreak)))
+}
+
+// mostlyBad reports whether most requests and significantly many clients have fared badly, without more of a surge than their
+// retries explain.
+func (e *entry) mostlyBad(m measure, known *users) bool {
+	h := &e.byClient
+	all, alone := h.periods[whole], h.periods[solo]
+	earlier := (all.both.actual.without(m.former) - alone.both.actual.without(m.former)) / float64(max(all.samples-alone.samples, 1))
+
+	return !e.lasting && h.total.share(m.next) > majority && h.spread(known.among(all.shards), all.control, m) >= 1 &&
+		chance(h.total.proportion(m.next), h.pooled.proportion(m.former)) <= errorIfEqual &&
+		alone.traffic() <= maxRetries*earlier*float64(alone.samples)
 }
 
 // failedBefore reports whether most runs were bad on the old release too, before or during the rollout.

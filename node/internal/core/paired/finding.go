@@ -61,7 +61,7 @@ func (c *Comparison) findings(examine func(*entry, surroundings) Finding) (list 
 	ofAll := sync.OnceValue(func() disturbance { return c.outage(true) })
 
 	for _, e := range c.sorted {
-		env := surroundings{alone: c.stage.Alone, overdue: c.stage.Overdue, outage: ofAll}
+		env := surroundings{alone: c.stage.Alone, overdue: c.stage.Overdue, users: &c.users, outage: ofAll}
 		if e.class == Handler {
 			env.outage = ofHandlers
 		}

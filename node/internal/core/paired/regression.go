@@ -24,8 +24,9 @@ const (
 
 // surroundings hold the service-wide facts that the test of one entry point needs.
 type surroundings struct {
-	alone   bool               // all shards have moved, so there is no control
-	overdue bool               // see [Stage]
+	alone   bool // all shards have moved, so there is no control
+	overdue bool // see [Stage]
+	users   *users
 	outage  func() disturbance // the worst disturbance in any entry point's control
 }
 
@@ -121,7 +122,7 @@ func (e *entry) confirm(h *series, which span, m measure, next, former *mixture,
 
 	mayDrift := h.strata == ofClients && against < partialStrength
 	if mayDrift {
-		m.allowance += drift * (1 - h.pooled.share(m.former))
+		m.limit = max(m.limit, drift*(1-h.pooled.share(m.former)))
 	}
 
 	switch {
@@ -130,7 +131,7 @@ func (e *entry) confirm(h *series, which span, m measure, next, former *mixture,
 	case (m.timed() || mayDrift) && !h.next.persists(m):
 	case !controlled && p.samples > alone.samples && !h.supports(alone, m, nil):
 	case h.strata != ofClients && !h.supports(p, m, h.outliers(p, m)):
-	case m.rejects() && e.callersExplain(h, which, m, controlled, env.overdue):
+	case m.rejects() && e.callersExplain(h, which, m, controlled, env):
 	case m.timed() && len(h.next) < slowParts, mayDrift && p.samples < driftSamples,
 		!controlled && !env.alone && alone.samples < controlPatience:
 		return Suspected
