@@ -2,19 +2,17 @@ package dashboard
 
 import (
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
-// A comparison answers whether the new release is worse than the old one.
-type comparison struct {
-	Answer, Tone string // "" if there are no gate results
-	Plots        []plot
+// answers replies to the question whether the new release is worse, by the result of the verdict.
+var answers = map[string]string{
+	phrase.Fail: "Yes, a gate failed", phrase.Suspect: "Possibly", phrase.NoData: "Undecided",
+	phrase.Partial: "Only partly judged", phrase.Pass: "No, all gates pass",
 }
 
 // A metric is one quantity of a [stats.Load] over an interval. Its value is NaN if unknown.
@@ -47,29 +45,16 @@ func metrics() []metric {
 	}
 }
 
-func compare(ro *admin.Rollout, trend stats.Trend) comparison {
-	var c comparison
-
-	has := func(verdict string) bool {
-		return slices.ContainsFunc(ro.Opinions, func(o admin.Opinion) bool { return o.Verdict == verdict })
+func plots(trend stats.Trend) (list []plot) {
+	if len(trend.Points) == 0 {
+		return nil
 	}
 
-	switch {
-	case has("fail"):
-		c.Answer, c.Tone = "Yes, a gate failed", "bad"
-	case has("no data"):
-		c.Answer, c.Tone = "Undecided", "idle"
-	case has("pass"):
-		c.Answer, c.Tone = "No, all gates pass", "good"
+	for _, m := range metrics() {
+		list = append(list, draw(m, trend))
 	}
 
-	if len(trend.Points) > 0 {
-		for _, m := range metrics() {
-			c.Plots = append(c.Plots, draw(m, trend))
-		}
-	}
-
-	return c
+	return list
 }
 
 func ifKnown(known bool, v float64) float64 {

@@ -52,7 +52,7 @@ func TestPages(t *testing.T) {
 	c.Events = append(c.Events, admin.Event{Index: 1, Type: "cluster.raised", Text: "command level raised to 7"})
 
 	ro := &c.Rollouts[0]
-	ro.Opinions = []admin.Opinion{{Verdict: "pass", Why: "latency: fine"}, {Verdict: "fail", Why: "errors: too many"}}
+	ro.Opinions = []admin.Opinion{{Verdict: "pass", Why: "latency: fine"}, {Gate: "errors", Verdict: "fail", Why: "errors: too many"}}
 	ro.Measurements = &admin.Measurements{
 		Routes:    []admin.RouteComparison{{Pattern: "GET /a", Old: admin.RouteStats{Requests: 70, P90MS: 2}, New: admin.RouteStats{Requests: 9, Failed: 8}}},
 		Resources: &admin.ResourceComparison{New: admin.ResourceUsage{Nodes: 3, HeapBytes: 48 << 20, Goroutines: 400, FileDescriptors: new(uint64(1407)), CPUCores: 0.5}},
@@ -66,10 +66,10 @@ func TestPages(t *testing.T) {
 
 	for query, wants := range map[string][]string{
 		"": {
-			"Is 1.0.1 worse than 1.0.0? Yes, a gate failed", "pass latency: fine fail errors: too many",
+			"Is 1.0.1 worse than 1.0.0? Yes, a gate failed", "errors: too many fail errors pass latency: fine",
 			"Calls per second 1.0.0 400 1.0.1 50", "Error rate 1.0.0 0% 1.0.1 5%", "Latency, p99 1.0.0 0.512 ms 1.0.1 2 ms",
 			"Memory per node 1.0.0 no data 1.0.1 48 MiB", "failed before move : https://migrate, 2 attempts; timed out",
-			"GET /a 70 requests, p90 2.00ms 9 requests, 8 failed", "1.0.1 3 48 MiB 400 1,407 0.50", "0 – 0.00", "Too few runs to judge: campaign.close",
+			"GET /a 70 requests, p90 2.00ms 9 requests, 8 failed", "1.0.1 3 48 MiB 400 1,407 0.50", "0 – 0.00", "1 not judged: campaign.close",
 			"campaign.total reply.Cents accepted 7 a, b", "not compared campaign.open on 9 processes: it is a write",
 			dead + " died during rollout 2 : 5 processes lost in 2 shards", "stopped is stopped: 1 shard waiting for its checkpoint",
 		},

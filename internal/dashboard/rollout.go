@@ -22,7 +22,10 @@ type rollout struct {
 	More   int          // number of entries omitted from Stayed
 	Newest bool         // this is the newest rollout, the only one whose shard counts (Share) are current
 
-	Comparison comparison
+	Verdict    phrase.Verdict
+	Answer     string // to the question whether the new release is worse; "" without a verdict
+	Acceptable bool
+	Plots      []plot
 }
 
 // A step is a stage, or the bake after the last one.
@@ -80,7 +83,9 @@ func (r *rollout) Live() bool {
 // detailed returns a rollout with the comparison of its releases.
 func (s *site) detailed(ro *admin.Rollout, newest bool, now time.Time) *rollout {
 	r := rolloutOf(ro, now)
-	r.Newest, r.Comparison = newest, compare(ro, s.src.Trend(ro.Revision))
+	r.Newest, r.Verdict, r.Acceptable = newest, phrase.VerdictOf(ro, false), newest && phrase.Acceptable(ro)
+	r.Message, r.Answer = r.Verdict.Message, answers[r.Verdict.Result]
+	r.Plots = plots(s.src.Trend(ro.Revision))
 
 	return r
 }

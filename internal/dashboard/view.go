@@ -193,11 +193,11 @@ func leaseWord(state admin.LeaseState) string {
 // statuses are faults.
 func tone(word string) string {
 	switch word {
-	case string(admin.Healthy), string(admin.Completed), "ok", "pass", string(admin.HookSucceeded):
+	case string(admin.Healthy), string(admin.Completed), "ok", "pass", string(admin.EntryPassed), string(admin.HookSucceeded):
 		return "good"
 	case string(admin.Degraded), string(admin.Paused), string(admin.StatusSuspect), string(admin.RolledBack), phrase.SlowFlag:
 		return "look"
-	case "no data", string(admin.HookSkipped):
+	case "no data", phrase.Partial, string(admin.HookSkipped), string(admin.EntryIntended), string(admin.EntryNotJudged):
 		return "idle"
 	case string(admin.Forming), string(admin.Pending), string(admin.Preflight), string(admin.Rehearsing),
 		string(admin.Progressing), string(admin.Gating), string(admin.Baking), string(admin.Finalizing),

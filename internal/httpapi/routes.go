@@ -55,7 +55,7 @@ func (a *adminHandler) rolloutRoutes() []route {
 		changeRoute(a, "/v1/rollouts/{revision}/finalize", "finalizeRollout", "End the bake period", a.finalize),
 		changeRoute(a, "/v1/rollouts/{revision}/retry", "retryRollout", "Retry a failed hook or automatic rollout", a.retryRollout),
 		changeRoute(a, "/v1/rollouts/{revision}/accept", "acceptAnswers",
-			"Accept differences that the gate answers found", a.acceptAnswers),
+			"Accept the differences or regressions that stopped a rollout", a.acceptAnswers),
 	}
 }
 

@@ -3,6 +3,8 @@ package apitest
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -35,10 +37,21 @@ func (b *Backend) AcceptAnswers(ctx context.Context, revision segue.Revision, r 
 		return admin.Rollout{}, err
 	}
 
-	for _, ro := range b.c.Rollouts {
-		if ro.Revision == revision {
-			return ro, nil
+	for i := range b.c.Rollouts {
+		ro := &b.c.Rollouts[i]
+		if ro.Revision != revision {
+			continue
 		}
+
+		list := slices.Clone(ro.Ledger.Regressions)
+		for j, e := range list {
+			_, unlabeled, _ := strings.Cut(e.Name, " ")
+			list[j].Accepted = e.Accepted || len(r.Only) == 0 || slices.Contains(r.Only, e.Name) || slices.Contains(r.Only, unlabeled)
+		}
+
+		ro.Ledger.Regressions = list
+
+		return *ro, nil
 	}
 
 	return admin.Rollout{}, fmt.Errorf("rollout %d does not exist: %w", revision, segue.ErrNotFound)

@@ -212,7 +212,7 @@ func outcomeOf(ro admin.Rollout) error {
 			return &exitError{code: exitAborted, err: err}
 		}
 
-		return &exitError{code: exitRolledBack, err: err}
+		return &exitError{code: exitRolledBack, err: err, next: nextStep(&ro)}
 	case admin.Failed:
 		return &exitError{code: exitFailed, err: err, next: "segue status"}
 	case admin.Paused:

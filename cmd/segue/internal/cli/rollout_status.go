@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +20,7 @@ func newRolloutStatus(a *app) *cobra.Command {
 		Aliases: []string{"get"},
 		Short:   "Show a rollout and its ledger, by default the latest",
 		Long: "Show a rollout and its ledger, by default the latest. If the rollout is already baking, --watch waits\n" +
-			"until the bake ends.",
+			"until the bake ends. With -o wide, it lists every entry point that the gates know.",
 		Example: "  segue rollout status\n  segue rollout status 42 --watch\n  segue rollout status 42 -o json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,20 +47,12 @@ func newRolloutStatus(a *app) *cobra.Command {
 				return err
 			}
 
-			text := func() string {
-				return a.RolloutText(ro) + a.MeasurementsText(ro.Measurements) + a.AnswersText(ro.Ledger.Answers)
-			}
-			if err := a.Print(ro, text); err != nil {
+			if err := a.Print(ro, func() string { return a.RolloutReport(ro) }); err != nil {
 				return err
 			}
 
-			switch {
-			case !ro.Phase.Ended():
-				a.Nextf("%s", render.NextCommands(&ro.RolloutSummary))
-			case unaccepted(&ro):
-				a.Nextf("segue rehearse --to %s --values  |  segue rollout accept %d", render.Cell(ro.To), ro.Revision)
-			case retriable(&ro):
-				a.Nextf("segue rollout retry %d", ro.Revision)
+			if next := nextStep(&ro); next != "" {
+				a.Nextf("%s", next)
 			}
 
 			return nil
@@ -67,6 +61,26 @@ func newRolloutStatus(a *app) *cobra.Command {
 	watch.add(cmd)
 
 	return cmd
+}
+
+// nextStep returns the commands to suggest for a rollout, or "".
+func nextStep(ro *admin.Rollout) string {
+	var steps []string
+
+	if a := ro.Ledger.Answers; a != nil && phrase.Unexpected(a) {
+		steps = append(steps, "segue rehearse --to "+render.Argument(ro.To)+" --values")
+	}
+
+	switch {
+	case !ro.Phase.Ended():
+		return render.NextCommands(&ro.RolloutSummary)
+	case phrase.Acceptable(ro):
+		steps = append(steps, fmt.Sprint("if that is intended: segue rollout accept ", ro.Revision))
+	case len(steps) == 0 && retriable(ro):
+		return fmt.Sprint("segue rollout retry ", ro.Revision)
+	}
+
+	return strings.Join(steps, "  |  ")
 }
 
 func newRolloutList(a *app) *cobra.Command {

@@ -210,6 +210,7 @@ func edits() map[string]func(c *apitest.Cluster) {
 		"gone":      func(c *apitest.Cluster) { c.Members = c.Members[1:] },
 		"fenced":    func(c *apitest.Cluster) { c.Members[1].Status = admin.StatusFenced },
 		"manyheld":  manyHeld,
+		"regressed": apitest.Regress,
 		"faults":    apitest.AddFaults,
 		"paced": func(c *apitest.Cluster) {
 			c.Rollouts[0].Ledger.Pacing = map[string]uint64{"writes_throttled": 1, "backed_off": 3000}

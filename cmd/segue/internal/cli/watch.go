@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // Intervals and timeouts of --watch.
@@ -165,13 +166,17 @@ func (a *app) follow(
 	}
 
 	if a.Format != render.FormatJSONL { // the JSONL view has already printed the final state
-		if err := a.Print(last, func() string { return a.RolloutText(last) }); err != nil {
+		if err := a.Print(last, func() string { return a.RolloutReport(last) }); err != nil {
 			return err
 		}
 	}
 
 	if last.Phase == admin.Baking {
 		a.Nextf("%s", render.NextCommands(&last.RolloutSummary))
+	}
+
+	if v := phrase.VerdictOf(&last, false); v.Result == phrase.Fail && v.Message == "" && a.Format.HumanReadable() {
+		last.Message = "a gate failed" // the report has the reason
 	}
 
 	return outcome(last)

@@ -22,10 +22,10 @@ func PaintWord(s string) string {
 	case "alive", "owned", "completed", "healthy", "ready", "pass", "passed", "pass-through", "convert", "runs", "reached":
 		return green + s + reset
 	case "suspect", "leaving", "opening", "moving", "held", "degraded", "forming", "progressing", "paused", "gating",
-		"baking", "finalizing", "aborting", "rolling_back", "rolled_back", "incomplete", "no data", "park":
+		"baking", "finalizing", "aborting", "rolling_back", "rolled_back", "incomplete", "no data", "park", "partial":
 		return yellow + s + reset
 	case "fail", "failed", "fenced", "lost", "unowned", "waiting", "unavailable", "refused",
-		"not ready", "one-way", "restart", "drop", "too-old", "diverged", "over", "missed":
+		"not ready", "one-way", "restart", "drop", "too-old", "diverged", "over", "missed", "panicked", "hung", "slow":
 		return red + s + reset
 	}
 

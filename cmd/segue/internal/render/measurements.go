@@ -9,30 +9,50 @@ import (
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
-// MeasurementsText formats the routes and resources of a rollout, or returns "" if m is nil.
-func (p *Printer) MeasurementsText(m *admin.Measurements) (text string) {
-	if m == nil {
-		return ""
+// MeasurementsText formats the entry points and resources of a rollout, as tables that each follow an empty line.
+func (p *Printer) MeasurementsText(ro *admin.Rollout) (text string) {
+	v := phrase.VerdictOf(ro, p.Format == FormatWide)
+	if len(v.Entries)+len(v.Omitted) > 0 {
+		text = "\n" + p.entryTable(v.Entries)
 	}
 
-	if len(m.Routes) > 0 {
-		t := Table{Columns: []Column{{Name: "ROUTE"}, {Name: "OLD"}, {Name: "NEW"}}}
-		for _, r := range m.Routes {
-			t.Add(r.Pattern, phrase.Route(r.Old), phrase.Route(r.New))
-		}
-
-		text += "\n" + t.Text(p)
+	for _, line := range v.Omitted {
+		text += Cell(line) + " (-o wide)\n"
 	}
 
-	if m.Resources != nil {
+	if m := ro.Measurements; m != nil && m.Resources != nil {
 		text += "\n" + resourceTable(m.Resources).Text(p)
 	}
 
-	if len(m.NotJudged) > 0 {
-		text += "\nToo few runs to judge: " + Cell(strings.Join(m.NotJudged, ", ")) + "\n"
+	return text
+}
+
+// entryTable formats entry points, each with its finding on a line below.
+func (p *Printer) entryTable(list []admin.EntryPoint) string {
+	if len(list) == 0 {
+		return ""
 	}
 
-	return text
+	t := Table{Columns: []Column{{Name: "STATUS", Paint: PaintWord}, {Name: "ENTRY POINT"}, {Name: "OLD"}, {Name: "NEW"}}}
+
+	for _, e := range list {
+		status := phrase.Code(string(e.Status))
+		if phrase.Alarming(e.Status) {
+			status = strings.ToUpper(status) // stands out without colors too
+		}
+
+		t.Add(status, e.Name, phrase.Runs(e.Old), phrase.Runs(e.New))
+	}
+
+	lines := strings.SplitAfter(t.Text(p), "\n")
+
+	for i, e := range list {
+		if e.Why != "" {
+			lines[i+1] += "  " + Cell(e.Why) + "\n"
+		}
+	}
+
+	return strings.Join(lines, "")
 }
 
 func resourceTable(r *admin.ResourceComparison) *Table {

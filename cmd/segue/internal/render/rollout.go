@@ -10,14 +10,32 @@ import (
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
+// RolloutReport formats a rollout with the tables behind its verdict.
+func (p *Printer) RolloutReport(ro admin.Rollout) string {
+	return p.RolloutText(ro) + p.MeasurementsText(&ro) + p.AnswersText(ro.Ledger.Answers)
+}
+
 // RolloutText formats the details of a rollout.
 func (p *Printer) RolloutText(ro admin.Rollout) string {
 	var t Sheet
 
 	t.Line("Rollout", "%d  %s -> %s  %s", ro.Revision, Cell(ro.From), Cell(ro.To), p.Word(strings.ToUpper(string(ro.Phase))))
 
-	if ro.Message != "" {
-		t.Line("", "%s", Cell(ro.Message))
+	v := phrase.VerdictOf(&ro, false)
+	if v.Message != "" {
+		t.Line("", "%s", Cell(v.Message))
+	}
+
+	if v.Result != "" {
+		t.Line("Verdict", "%s  %s", p.Word(strings.ToUpper(v.Result)), Cell(v.Headline))
+	}
+
+	for i, o := range v.Gates {
+		t.Line(FirstLabel(i, "Gates"), "%s  %s", p.Word(strings.ToUpper(o.Verdict)), Cell(o.Why))
+	}
+
+	for i := len(ro.Opinions); i < len(ro.Gates); i++ {
+		t.Line(FirstLabel(i, "Gates"), "%s", Cell(ro.Gates[i]))
 	}
 
 	started := fmt.Sprintf("%s ago by %s", p.Since(ro.Started), Cell(ro.Actor))
@@ -43,14 +61,6 @@ func (p *Printer) RolloutText(ro admin.Rollout) string {
 
 	for i, process := range ro.Canary {
 		t.Line(FirstLabel(i, "Canary"), "%s", Cell(process))
-	}
-
-	for i, o := range ro.Opinions {
-		t.Line(FirstLabel(i, "Gates"), "%s  %s", p.Word(strings.ToUpper(o.Verdict)), Cell(o.Why))
-	}
-
-	for i := len(ro.Opinions); i < len(ro.Gates); i++ {
-		t.Line(FirstLabel(i, "Gates"), "%s", Cell(ro.Gates[i]))
 	}
 
 	if ro.BakeMS > 0 {

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // Intervals between progress lines without a terminal: CountsEvery if only counts have changed, and beatEvery if
@@ -42,7 +43,7 @@ func (p *Printer) Redraws() bool {
 	return p.ErrTTY && p.Format.HumanReadable() && p.Getenv("TERM") != "dumb"
 }
 
-// lineView writes progress to stderr: a line for each change of phase, stage, message or held shards, and
+// lineView writes progress to stderr: a line for each change of phase, stage, message, verdict or held shards, and
 // otherwise at intervals.
 type lineView struct {
 	p    *Printer
@@ -55,7 +56,7 @@ func (v *lineView) Show(ro admin.Rollout) {
 	now := v.p.Now()
 
 	stepped := v.at.IsZero() || ro.Phase != v.last.Phase || ro.Stage != v.last.Stage || ro.Message != v.last.Message ||
-		len(ro.Ledger.Held) != len(v.last.Ledger.Held)
+		len(ro.Ledger.Held) != len(v.last.Ledger.Held) || phrase.VerdictOf(&ro, false).Result != phrase.VerdictOf(&v.last, false).Result
 	counted := ro.Share != v.last.Share || ro.Ledger.Moved != v.last.Ledger.Moved
 
 	if !stepped && now.Sub(v.at) < beatEvery && (!counted || now.Sub(v.at) < CountsEvery) {
@@ -80,7 +81,12 @@ func rolloutLine(now time.Time, ro admin.Rollout) string {
 		now.Format(time.TimeOnly), ro.Revision, ro.Phase, ro.Stage, len(ro.Stages), target, ro.Share.At, ro.Share.Total,
 		ro.Share.Moving, ro.Share.Held, ro.Ledger.Moved, ro.Ledger.Lost)
 
-	if ro.Message != "" {
+	v := phrase.VerdictOf(&ro, false)
+	if v.Result != "" {
+		line += fmt.Sprintf(" verdict=%q", v.Result)
+	}
+
+	if ro.Message != "" && (v.Message != "" || v.Result != phrase.Fail) { // the report at the end says what has failed
 		line += fmt.Sprintf(" message=%q", ro.Message)
 	}
 
@@ -129,9 +135,10 @@ func (v *Screen) Draw(text string) {
 	v.lines = 0
 
 	for line := range strings.Lines(text) {
-		s.WriteString(clip(strings.TrimSuffix(line, "\n"), width) + "\n")
+		line = clip(strings.TrimSuffix(line, "\n"), width)
+		s.WriteString(line + "\n")
 
-		v.lines++
+		v.lines += 1 + max(utf8.RuneCountInString(ownColor.ReplaceAllString(line, ""))-1, 0)/max(width, 1)
 	}
 
 	_, _ = io.WriteString(v.p.Err, s.String()) // a failure of stderr cannot be reported
@@ -152,7 +159,7 @@ func (v *Screen) home() string {
 	return fmt.Sprintf("\x1b[%dA\x1b[J", v.lines)
 }
 
-// clip shortens a line that would wrap. Colored lines are assumed to fit.
+// clip shortens a line that would wrap. Colored lines, such as a verdict, stay whole.
 func clip(line string, width int) string {
 	if utf8.RuneCountInString(line) < width || strings.Contains(line, "\x1b") {
 		return line

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
@@ -50,7 +51,7 @@ func (b *Backend) passAnswers(ctx context.Context, req *rollout.Request, revisio
 		return "", err
 	}
 
-	return fmt.Sprintf("answers: %s; if that is intended: segue rollout accept %d", r.Answers.Summary, revision), nil
+	return "answers: " + r.Answers.Summary + phrase.AcceptHint(revision), nil
 }
 
 func (b *Backend) nextRevision() (next segue.Revision) {
