@@ -87,6 +87,10 @@ func (s *site) detailed(ro *admin.Rollout, newest bool, now time.Time) *rollout 
 	r.Message, r.Answer = r.Verdict.Message, answers[r.Verdict.Result]
 	r.Plots = plots(s.src.Trend(ro.Revision))
 
+	if ro.Phase == admin.Gating && stageLeft(&ro.RolloutSummary, now) >= time.Second {
+		r.Message = "" // the countdown says the same
+	}
+
 	return r
 }
 
@@ -149,9 +153,11 @@ func then(ro *admin.RolloutSummary, now time.Time) string {
 	case admin.Paused:
 		return "waiting for an operator"
 	case admin.Gating:
-		left := time.Duration(ro.StageMS)*time.Millisecond - now.Sub(ro.Updated)
+		left := stageLeft(ro, now)
 
 		switch {
+		case ro.Automatic && left < time.Second: // the message has the reason
+			return "waiting"
 		case len(ro.Gates) > 0 && left < time.Second:
 			return "waiting for the gates to pass"
 		case len(ro.Gates) > 0:
@@ -173,6 +179,10 @@ func then(ro *admin.RolloutSummary, now time.Time) string {
 	}
 
 	return ""
+}
+
+func stageLeft(ro *admin.RolloutSummary, now time.Time) time.Duration {
+	return time.Duration(ro.StageMS)*time.Millisecond - now.Sub(ro.Updated)
 }
 
 // steps returns the stages, and the bake if there is one.

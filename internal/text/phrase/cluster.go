@@ -67,7 +67,10 @@ func Bake(ro *admin.RolloutSummary, now time.Time) string {
 		return Took(bake)
 	}
 
-	left := max(bake-now.Sub(ro.Updated), 0)
+	left := bake - now.Sub(ro.Updated)
+	if len(ro.Gates) > 0 && left < -time.Second {
+		return fmt.Sprintf("%s, extended by %s so far; undo still moves no state", Took(bake), Duration(-left))
+	}
 
-	return fmt.Sprintf("%s, %s left; until then undo moves no state", Took(bake), Took(left))
+	return fmt.Sprintf("%s, %s left; until then undo moves no state", Took(bake), Took(max(left, 0)))
 }

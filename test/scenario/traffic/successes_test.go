@@ -185,6 +185,10 @@ func TestARolloutCanRequireData(t *testing.T) {
 				s.t.Fatalf("with probes alone, the rollout is %s: %s", ro.Phase, ro.Message)
 			}
 
+			if status, err := s.old[0].Admin().Status(s.t.Context()); err != nil || status.Rollout.Message != ro.Message {
+				s.t.Errorf("the cluster's status has %+v, %v", status.Rollout, err)
+			}
+
 			if resumed {
 				s.resume()
 

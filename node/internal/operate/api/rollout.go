@@ -35,13 +35,27 @@ func (b *Backend) Rollouts() []admin.Rollout {
 	for i := range list {
 		list[i].Opinions = append(list[i].Opinions, b.Gates.Results(list[i].Revision)...)
 		list[i].Measurements = b.Gates.Measurements(list[i].Revision)
+		b.explainWait(&list[i].RolloutSummary)
 
 		if !list[i].Phase.Ended() {
-			list[i].Message = b.Unblock.Explain(cmp.Or(b.awaited(&list[i].RolloutSummary), list[i].Message))
+			list[i].Message = b.Unblock.Explain(list[i].Message)
 		}
 	}
 
 	return list
+}
+
+// explainWait puts what the gates of a rollout wait for into its message.
+func (b *Backend) explainWait(ro *admin.RolloutSummary) {
+	if ro == nil {
+		return
+	}
+
+	if j := b.Gates.Judgement(); ro.Phase == admin.Baking && j.Revision == ro.Revision && j.Holds {
+		ro.Message = cmp.Or(ro.Message, "an entry point is suspect, which extends the bake by up to two minutes")
+	}
+
+	ro.Message = cmp.Or(b.awaited(ro), ro.Message)
 }
 
 func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {

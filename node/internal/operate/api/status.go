@@ -54,6 +54,7 @@ func (b *Backend) Status() admin.Status {
 			s.Rollout = &r.RolloutSummary
 		}
 	})
+	b.explainWait(s.Rollout)
 
 	if !formed && b.Cluster.Belongs() {
 		s.Health, s.Reasons = admin.Unavailable, []string{headless(&s)}
