@@ -14,7 +14,8 @@ const minLabelGap = 14
 
 // A plot shows one metric of both releases. Coordinates are percentages of its width and height.
 type plot struct {
-	Title       string
+	*stats.Gauge
+
 	Old, New    line
 	Top, Middle string // labels of the axis, which starts at zero
 	Start, End  time.Time
@@ -33,30 +34,30 @@ type stepMark struct {
 	Left  bool   // the label does not fit on the right
 }
 
-func draw(m metric, trend stats.Trend) plot {
-	first, last := trend.Points[0], trend.Points[len(trend.Points)-1]
-	p := plot{Title: m.title, Start: first.At.Add(-first.Length).UTC(), End: last.At.UTC()}
+func draw(g *stats.Gauge, points []stats.Point) plot {
+	first, last := points[0], points[len(points)-1]
+	p := plot{Gauge: g, Start: first.At.Add(-first.Length).UTC(), End: last.At.UTC()}
 	x := func(at time.Time) float64 { return 100 * float64(at.Sub(p.Start)) / float64(p.End.Sub(p.Start)) }
-	top := 0.0
+	most := g.Axis
 
-	for _, pt := range trend.Points {
-		for _, l := range []stats.Load{pt.Old, pt.New} {
-			if v := m.value(l, pt.Length); v > top { // false for NaN
-				top = v
+	for _, pair := range g.Values {
+		for _, v := range []float64{pair.Old, pair.New} {
+			if v > most { // false for NaN
+				most = v
 			}
 		}
 	}
 
-	top = m.axis(top)
-	p.Top, p.Middle = m.format(top), m.format(top/2)
+	top, format := scale(g.Unit, most)
+	p.Top, p.Middle = format(top), format(top/2)
 
-	trace := func(side func(stats.Point) stats.Load) line {
+	trace := func(side func(stats.Pair) float64) line {
 		var path strings.Builder
 
 		gap := true
 
-		for _, pt := range trend.Points {
-			v, at := m.value(side(pt), pt.Length), max(x(pt.At.Add(-pt.Length/2)), 0)
+		for i, pt := range points {
+			v, at := side(g.Values[i]), max(x(pt.At.Add(-pt.Length/2)), 0)
 
 			switch y := 100 - 100*v/top; {
 			case math.IsNaN(v):
@@ -69,16 +70,16 @@ func draw(m metric, trend stats.Trend) plot {
 			gap = math.IsNaN(v)
 		}
 
-		if v := m.value(side(trend.Total), trend.Total.Length); !math.IsNaN(v) {
-			return line{Total: m.format(v), Path: path.String()}
+		if v := side(g.Total); !math.IsNaN(v) {
+			return line{Total: format(v), Path: path.String()}
 		}
 
 		return line{Total: "no data"}
 	}
 
-	p.Old = trace(func(pt stats.Point) stats.Load { return pt.Old })
-	p.New = trace(func(pt stats.Point) stats.Load { return pt.New })
-	p.Steps = stepMarks(trend.Points, x)
+	p.Old = trace(func(v stats.Pair) float64 { return v.Old })
+	p.New = trace(func(v stats.Pair) float64 { return v.New })
+	p.Steps = stepMarks(points, x)
 
 	return p
 }

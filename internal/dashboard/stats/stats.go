@@ -7,7 +7,44 @@ import "time"
 type Trend struct {
 	Points []Point // oldest first
 	Total  Point   // all points combined; its Memory values are the latest known
+	Gauges []Gauge
 }
+
+// A Gauge is the quantity that a gate judges.
+type Gauge struct {
+	Topic          Topic
+	Verdict        string
+	Title, Subject string
+	Unit           Unit
+	Axis           float64 // the least top of the axis
+	Values         []Pair  // one for each point of the trend; nil if the gate has no measurements of its own
+	Total          Pair
+}
+
+// A Pair holds a value of both releases. NaN means unknown.
+type Pair struct{ Old, New float64 }
+
+// A Topic is the place of a plot.
+type Topic uint8
+
+// The topics.
+const (
+	Traffic Topic = iota + 1
+	Errors
+	Latency
+	Resources
+)
+
+// A Unit says how to format a value.
+type Unit uint8
+
+// The units.
+const (
+	Number Unit = iota
+	Percent
+	Nanoseconds
+	Bytes
+)
 
 // A Point compares both releases during one interval.
 type Point struct {

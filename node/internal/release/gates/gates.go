@@ -90,7 +90,7 @@ func (ev *Evaluator) Results(revision segue.Revision) []admin.Opinion {
 
 // Trend returns the measurements of a rollout that this node has seen.
 func (ev *Evaluator) Trend(revision segue.Revision) (t stats.Trend) {
-	ev.read(revision, func(r *record) { t = r.series.trend() })
+	ev.read(revision, func(r *record) { t = r.series.trend(r.judgement.Each) })
 
 	return t
 }
@@ -173,7 +173,7 @@ func (ev *Evaluator) store(j rollout.Judgement, sum totals) {
 
 	r := ev.records[len(ev.records)-1]
 	r.judgement = j
-	r.series.add(sample{sum, time.Now()})
+	r.series.add(sample{totals: sum, at: time.Now()})
 }
 
 // view returns the latest rollout, with revision 0 if there is none, and the members, oldest first.

@@ -143,7 +143,7 @@ func TestSeriesIsBoundedAndComplete(t *testing.T) {
 		length time.Duration
 	)
 
-	points := s.trend().Points
+	points := s.trend(nil).Points
 	for _, p := range points {
 		turns, length = turns+p.New.Turns, length+p.Length
 	}

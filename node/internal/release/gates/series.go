@@ -3,9 +3,11 @@ package gates
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
 )
 
@@ -22,10 +24,13 @@ type series struct {
 
 type sample struct {
 	totals totals
+	gauges gauges
 	at     time.Time
 }
 
 func (s *series) add(next sample) {
+	next.gauges = gaugesOf(next.totals.Overview)
+
 	s.last = next
 	if next.totals.Step == "" { // nothing has been sampled yet
 		return
@@ -54,8 +59,11 @@ func (s *sample) follows(before *sample, gap time.Duration) bool {
 	return elapsed >= max(gap, interval/2) // rates over a shorter time are noise
 }
 
-func (s *series) trend() stats.Trend {
-	var t stats.Trend
+func (s *series) trend(results []gate.Opinion) stats.Trend {
+	var (
+		t    stats.Trend
+		ends []*sample
+	)
 
 	for i := range s.samples {
 		from, to := &s.samples[i], &s.last
@@ -68,7 +76,7 @@ func (s *series) trend() stats.Trend {
 			// spaced by ElapsedMS rather than by their times of arrival.
 			p := between(from, to)
 			p.At = s.last.at.Add(time.Duration(to.totals.ElapsedMS-s.last.totals.ElapsedMS) * time.Millisecond)
-			t.Points = append(t.Points, p)
+			t.Points, ends = append(t.Points, p), append(ends, to)
 		}
 	}
 
@@ -78,7 +86,34 @@ func (s *series) trend() stats.Trend {
 		t.Total.Old.Memory, t.Total.New.Memory = cmp.Or(p.Old.Memory, t.Total.Old.Memory), cmp.Or(p.New.Memory, t.Total.New.Memory)
 	}
 
+	for _, result := range results {
+		t.Gauges = append(t.Gauges, s.gauge(result, ends))
+	}
+
 	return t
+}
+
+// gauge returns what a gate judges, at the given samples.
+func (s *series) gauge(result gate.Opinion, samples []*sample) stats.Gauge {
+	g, read := gaugeOf(result, cmp.Or(s.last.totals.Overview, &overview{}))
+	if read == nil {
+		return g
+	}
+
+	value := func(at *sample) stats.Pair {
+		if p, ok := read(&at.gauges); ok {
+			return p
+		}
+
+		return stats.Pair{Old: math.NaN(), New: math.NaN()}
+	}
+
+	g.Total = value(&s.last)
+	for _, at := range samples {
+		g.Values = append(g.Values, value(at))
+	}
+
+	return g
 }
 
 func between(from, to *sample) stats.Point {
