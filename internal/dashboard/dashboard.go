@@ -63,7 +63,7 @@ func Pages(src Source, log *slog.Logger) map[string]http.Handler {
 		src: src, log: cmp.Or(log, slog.New(slog.DiscardHandler)),
 		templates: template.Must(template.New("").Funcs(template.FuncMap{
 			"code": codeWord, "count": phrase.Count, "plural": phrase.Plural[uint64],
-			"millis": phrase.Millis, "tone": tone, "runs": phrase.Runs, "alarming": phrase.Alarming,
+			"millis": phrase.Millis, "tone": tone, "runs": phrase.Runs, "alarming": phrase.Alarming, "difference": phrase.Difference,
 			"whole": func(n int) uint64 { return uint64(max(n, 0)) }, "lease": leaseWord, "bytes": formatBytes, "latency": formatLatency,
 		}).ParseFS(assets, "assets/*.html")),
 		members:  newSurvey(everyMove*time.Second, src.Members),

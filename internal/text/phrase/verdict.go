@@ -150,7 +150,7 @@ func AcceptHint(revision segue.Revision) string {
 // Acceptable reports whether a rollout has differences or regressions left that an operator can accept.
 func Acceptable(ro *admin.Rollout) bool {
 	if a := ro.Ledger.Answers; a != nil && a.Verdict == admin.AnswersFail {
-		return Unexpected(a)
+		return Unexpected(a) && !Panics(a)
 	}
 
 	return slices.ContainsFunc(ro.Ledger.Regressions, func(r admin.Regression) bool { return !r.Accepted })
@@ -159,4 +159,18 @@ func Acceptable(ro *admin.Rollout) bool {
 // Unexpected reports whether a difference still fails the gate "answers".
 func Unexpected(a *admin.Answers) bool {
 	return slices.ContainsFunc(a.Differences, func(d admin.Difference) bool { return d.Status == admin.DifferenceUnexpected })
+}
+
+// Panics reports whether a handler panics only on the new release.
+func Panics(a *admin.Answers) bool {
+	return slices.ContainsFunc(a.Differences, func(d admin.Difference) bool { return d.Panic })
+}
+
+// Difference returns the status of a difference, or "panic".
+func Difference(d admin.Difference) string {
+	if d.Panic {
+		return "panic"
+	}
+
+	return string(d.Status)
 }

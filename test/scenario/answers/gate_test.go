@@ -119,6 +119,34 @@ func TestAcceptanceRestartsAnAutomaticRollout(t *testing.T) {
 	})
 }
 
+func TestPanicIsNeitherDeclaredNorAccepted(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		b := openBank(t, rare+1, oldBank())
+		next := b.Launch(gated("1.1.0", newBankDeclaring("panic", []node.MessageOption{node.Changed("Stricter.", "error")})))
+
+		ro := b.outcome(1)
+		if d := find(ro.Ledger.Answers, "statement", "error"); ro.Phase != admin.RolledBack || !d.Panic {
+			t.Fatalf("rollout is %s with %+v", ro.Phase, d)
+		}
+
+		for _, only := range [][]string{nil, {"account.statement:error"}} {
+			if _, err := b.Admin().AcceptAnswers(t.Context(), 0, admin.AcceptAnswersRequest{Only: only}); !errors.Is(err, segue.ErrRefused) {
+				t.Errorf("accepting %q: %v", only, err)
+			}
+		}
+
+		b.Advance(5 * time.Second)
+
+		for _, text := range []string{ro.Message, fmt.Sprint(next.Ready(t.Context()))} {
+			if !strings.Contains(text, "account.statement panics") || strings.Contains(text, "accept") {
+				t.Errorf("want a panic, and no offer to accept it: %s", text)
+			}
+		}
+	})
+}
+
 func TestDeclaredChangeAppliesToOneRelease(t *testing.T) {
 	t.Parallel()
 

@@ -95,10 +95,12 @@ func (a *app) runRehearse(ctx context.Context, o *rehearseFlags) (err error) {
 		return err
 	}
 
-	switch differs := judgeAnswers(re.Answers); {
+	switch differs := a.judgeAnswers(re.Answers); {
 	case offline, differs != nil && o.gate != "":
 		return differs
-	case re.Answers != nil && re.Answers.Verdict == admin.AnswersFail:
+	case differ(re.Answers) && phrase.Panics(re.Answers):
+		a.Notef("warning: the new release panics; --values shows why, and --gate answers stops a rollout for it")
+	case differ(re.Answers):
 		a.Notef("warning: the releases differ; --values shows how, and --gate answers stops a rollout for it")
 	case re.Answers != nil:
 		a.Nextf("segue rollout start --to %s --gate answers --watch", render.Cell(re.To))
@@ -142,14 +144,16 @@ func readMessages(path string) ([]admin.SampleMessage, error) {
 
 // judgeAnswers returns the exit error for the gate "answers", which compares how both releases handle the same
 // messages. It returns nil if the gate passed.
-func judgeAnswers(r *admin.Answers) error {
+func (a *app) judgeAnswers(r *admin.Answers) error {
 	switch {
 	case r == nil:
 		return &exitError{
 			code: exitUnavailable,
 			err:  errors.New("this node's version of Segue cannot compare answers; ask a node of the new release"),
 		}
-	case r.Verdict == admin.AnswersFail:
+	case differ(r) && a.Format.HumanReadable(): // the report has the summary
+		return &exitError{code: exitRefused, err: errors.New("the gate answers failed")}
+	case differ(r):
 		return &exitError{code: exitRefused, err: errors.New(render.Cell(r.Summary))}
 	case r.Verdict != admin.AnswersPass:
 		return &exitError{code: exitUnavailable, err: errors.New(render.Cell(r.Summary))}
@@ -221,6 +225,10 @@ func (a *app) rehearseFirst(ctx context.Context, to string) error {
 	a.Notef("rehearsed %s in %s: all convert to %s and back", phrase.Plural(re.Rehearsed, "process", "processes"),
 		phrase.Took(time.Duration(re.Seconds*float64(time.Second))), render.Cell(re.To))
 
+	if differ(re.Answers) {
+		a.Notef("warning: the releases answer differently; segue rehearse shows how")
+	}
+
 	return nil
 }
 
@@ -250,22 +258,44 @@ func unfitText(re admin.Rehearsal) string {
 // shownFailures limits the failures in a table. The other formats list all that the node reports.
 const shownFailures = 20
 
+func differ(r *admin.Answers) bool { return r != nil && r.Verdict == admin.AnswersFail }
+
+// rehearsalResult combines the answers with [admin.Rehearsal].Result, which covers only the conversion of states.
+func (a *app) rehearsalResult(re admin.Rehearsal) string {
+	switch r := re.Answers; {
+	case re.Result != admin.RehearsalPassed, r == nil, r.Verdict == admin.AnswersPass:
+		return a.Word(strings.ToUpper(string(re.Result)))
+	case phrase.Panics(r):
+		return a.Word("PANICKED")
+	case differ(r):
+		return a.Word("DIFFERS")
+	}
+
+	return a.Word("PARTIAL") + "  all states convert"
+}
+
 func (a *app) rehearsalText(re admin.Rehearsal) string {
 	var s render.Sheet
 
-	s.Line("Rehearsal", "%s -> %s  %s", render.Cell(re.From), render.Cell(re.To), a.Word(strings.ToUpper(string(re.Result))))
-	s.Line("Took", "%s", phrase.Took(time.Duration(re.Seconds*float64(time.Second))))
-	s.Line("Rehearsed", "%s of %s", phrase.Count(re.Rehearsed), phrase.Plural(re.Processes, "process", "processes"))
+	s.Line("Rehearsal", "%s -> %s  %s", render.Cell(re.From), render.Cell(re.To), a.rehearsalResult(re))
 
 	if r := re.Answers; r != nil {
 		s.Line("Answers", "%s  %s", a.Word(strings.ToUpper(string(r.Verdict))), render.Cell(r.Summary))
 	}
 
+	s.Line("Took", "%s", phrase.Took(time.Duration(re.Seconds*float64(time.Second))))
+	s.Line("Rehearsed", "%s of %s", phrase.Count(re.Rehearsed), phrase.Plural(re.Processes, "process", "processes"))
+
 	for i, text := range re.Unfinished {
 		s.Line(render.FirstLabel(i, "Left out"), "%s", render.Cell(text))
 	}
 
-	text := s.String() + "\n" + rehearsedTable(re).Text(a.Printer)
+	kinds := "\n" + rehearsedTable(re).Text(a.Printer)
+	if len(re.Failures) == 0 && differ(re.Answers) {
+		return s.String() + a.AnswersText(re.Answers) + kinds
+	}
+
+	text := s.String() + kinds
 
 	if len(re.Failures) > 0 {
 		text += "\n" + failureTable(re.Failures[:min(len(re.Failures), shownFailures)]).Text(a.Printer)

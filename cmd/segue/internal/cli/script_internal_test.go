@@ -211,6 +211,8 @@ func edits() map[string]func(c *apitest.Cluster) {
 		"fenced":    func(c *apitest.Cluster) { c.Members[1].Status = admin.StatusFenced },
 		"manyheld":  manyHeld,
 		"regressed": apitest.Regress,
+		"differs":   wrongAnswer(false),
+		"panics":    wrongAnswer(true),
 		"faults":    apitest.AddFaults,
 		"paced": func(c *apitest.Cluster) {
 			c.Rollouts[0].Ledger.Pacing = map[string]uint64{"writes_throttled": 1, "backed_off": 3000}
@@ -264,6 +266,18 @@ func cookieStep(step string) func(c *apitest.Cluster) {
 				n.Accepts = []string{n.Uses}
 			}
 		}
+	}
+}
+
+// wrongAnswer lets the gate answers fail, in the rehearsal and in the newest rollout.
+func wrongAnswer(panics bool) func(c *apitest.Cluster) {
+	return func(c *apitest.Cluster) {
+		r := &admin.Answers{
+			Verdict: admin.AnswersFail, Summary: "campaign.total is wrong",
+			Differences: []admin.Difference{{Handler: "campaign.total", Field: "error", Status: admin.DifferenceUnexpected, Panic: panics}},
+			NotCompared: []admin.NotCompared{{Handler: "campaign.open"}},
+		}
+		c.Rehearsal[1].Answers, c.Rollouts[0].Ledger.Answers = r, r
 	}
 }
 

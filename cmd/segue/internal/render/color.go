@@ -25,7 +25,8 @@ func PaintWord(s string) string {
 		"baking", "finalizing", "aborting", "rolling_back", "rolled_back", "incomplete", "no data", "park", "partial":
 		return yellow + s + reset
 	case "fail", "failed", "fenced", "lost", "unowned", "waiting", "unavailable", "refused",
-		"not ready", "one-way", "restart", "drop", "too-old", "diverged", "over", "missed", "panicked", "hung", "slow":
+		"not ready", "one-way", "restart", "drop", "too-old", "diverged", "over", "missed",
+		"panicked", "hung", "slow", "panic", "unexpected", "differs":
 		return red + s + reset
 	}
 

@@ -51,7 +51,12 @@ func (b *Backend) passAnswers(ctx context.Context, req *rollout.Request, revisio
 		return "", err
 	}
 
-	return "answers: " + r.Answers.Summary + phrase.AcceptHint(revision), nil
+	failure = "answers: " + r.Answers.Summary
+	if !phrase.Panics(r.Answers) {
+		failure += phrase.AcceptHint(revision)
+	}
+
+	return failure, nil
 }
 
 func (b *Backend) nextRevision() (next segue.Revision) {

@@ -54,7 +54,12 @@ func (d Diff) NoiseField() string {
 // it returns only that difference.
 func Compare(local, other *Outcome) []Diff {
 	if local.Error != other.Error {
-		return []Diff{{Field: fieldError, Values: func() (a, b string) { return local.errorText(), other.errorText() }}}
+		field := fieldError
+		if other.Error == Panic {
+			field = fieldPanic
+		}
+
+		return []Diff{{Field: field, Values: func() (a, b string) { return local.errorText(), other.errorText() }}}
 	}
 
 	var d diffs

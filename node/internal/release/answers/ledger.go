@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // An Entry is the result, for one rollout, of the gate "answers", which compares the behavior of both releases.
@@ -104,6 +105,10 @@ func longKeys(keys []string) bool {
 
 // Accept marks unexpected differences as accepted: all, or those that a HANDLER or HANDLER:FIELD selects.
 func (e *Entry) Accept(only []string) error {
+	if phrase.Panics(&e.Report) {
+		return fmt.Errorf("%s; a panic cannot be accepted, so deploy a fixed release: %w", e.Report.Summary, segue.ErrRefused)
+	}
+
 	selects := func(text string, d *admin.Difference) bool {
 		handler, field, narrowed := strings.Cut(text, ":")
 
@@ -184,6 +189,7 @@ type Rejection struct {
 	// Unlisted means that the only unaccepted differences are those that did not fit in the note; see
 	// [Entry.Shortened]. The comparison must run again to list them.
 	Unlisted bool
+	Panics   bool // so it cannot be accepted
 }
 
 // RejectionOf returns the rejection of a release. It ends when an operator has accepted all
@@ -209,7 +215,9 @@ func RejectionOf(t *ownership.Table, release string) Rejection {
 			break
 		}
 
-		return Rejection{Revision: ro.Revision, Summary: e.Report.Summary, Kinds: e.Withheld, Unlisted: listed == 0}
+		return Rejection{
+			Revision: ro.Revision, Summary: e.Report.Summary, Kinds: e.Withheld, Unlisted: listed == 0, Panics: phrase.Panics(&e.Report),
+		}
 	}
 
 	return Rejection{}

@@ -16,6 +16,9 @@ const (
 	fieldTimers = "timers"
 	fieldSends  = "sends"
 	fieldEnded  = "ended"
+
+	// fieldPanic lies outside of fieldError, so that no declaration or noise of errors covers it. Reports show it as fieldError.
+	fieldPanic = "panic"
 )
 
 // An Outcome is what a handler did to a copy of a process. It is part of the wire format.

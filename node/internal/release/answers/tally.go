@@ -143,9 +143,16 @@ func (t *Tally) Report(accepted Accepted) admin.Answers {
 	}
 
 	order := []admin.DifferenceStatus{admin.DifferenceUnexpected, admin.DifferenceAccepted, admin.DifferenceDeclared, admin.DifferenceNoise}
+	rank := func(d *admin.Difference) int {
+		if d.Panic {
+			return -1
+		}
+
+		return slices.Index(order, d.Status)
+	}
+
 	slices.SortFunc(r.Differences, func(a, b admin.Difference) int {
-		return cmp.Or(slices.Index(order, a.Status)-slices.Index(order, b.Status),
-			cmp.Compare(a.Handler, b.Handler), cmp.Compare(a.Field, b.Field))
+		return cmp.Or(rank(&a)-rank(&b), cmp.Compare(a.Handler, b.Handler), cmp.Compare(a.Field, b.Field))
 	})
 
 	r.Verdict, r.Summary = judge(&r)
@@ -164,8 +171,12 @@ func (f *Finding) difference(accepted Accepted) admin.Difference {
 		d.Status = admin.DifferenceDeclared
 	case f.Clock || f.Noisy >= noiseRatio*f.Differs:
 		d = admin.Difference{Handler: f.Handler, Field: f.Field, Status: admin.DifferenceNoise, Processes: f.Differs + f.Noisy}
-	case accepted.Has(&d):
+	case f.Field != fieldPanic && accepted.Has(&d):
 		d.Status = admin.DifferenceAccepted
+	}
+
+	if f.Field == fieldPanic {
+		d.Field, d.Panic = fieldError, d.Status == admin.DifferenceUnexpected
 	}
 
 	return d
@@ -174,7 +185,13 @@ func (f *Finding) difference(accepted Accepted) admin.Difference {
 func judge(r *admin.Answers) (verdict admin.AnswersVerdict, summary string) {
 	if wrong := Unexpected(r); len(wrong) > 0 {
 		d := wrong[0]
-		summary = fmt.Sprintf("%s differs in %s for %s", d.Handler, d.Field, phrase.Plural(d.Processes, "process", "processes"))
+
+		symptom := "differs in " + d.Field
+		if d.Panic {
+			symptom = "panics on the new release"
+		}
+
+		summary = fmt.Sprintf("%s %s for %s", d.Handler, symptom, phrase.Plural(d.Processes, "process", "processes"))
 
 		if len(d.Keys) > 0 {
 			summary += fmt.Sprintf(", such as %.64q", d.Keys[0])

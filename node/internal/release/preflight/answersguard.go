@@ -79,6 +79,10 @@ func (g *AnswersGuard) rejectionIn(t *ownership.Table) answers.Rejection {
 }
 
 func (g *AnswersGuard) explain(r *answers.Rejection) string {
+	if r.Panics {
+		return codec.Clip(fmt.Sprintf("release %s failed the gate answers; deploy a fixed release: %s", g.Release, r.Summary))
+	}
+
 	if r.Unlisted {
 		return fmt.Sprintf("release %s failed the gate answers with more differences than rollout %d lists; start another rollout "+
 			"to see them, or override the gate with \"segue allow-release\"", g.Release, r.Revision)
