@@ -52,29 +52,20 @@ func (s *site) faults(ctx context.Context, status *admin.Status) (v faults) {
 	return v
 }
 
-// A suggestion is a text with the command that follows from it, if there is one.
-type suggestion struct{ Text, Command string }
-
 // Quorum returns the next step if the cluster has no quorum.
-func (f frame) Quorum() *suggestion {
+func (f frame) Quorum() *phrase.Reason {
 	if !phrase.Quorumless(&f.Status) {
 		return nil
 	}
 
-	return &suggestion{phrase.QuorumAdvice, phrase.QuorumCommand}
+	return &phrase.Reason{Text: phrase.QuorumAdvice, Command: phrase.QuorumCommand}
 }
 
 // Problems returns the reasons why the cluster is unhealthy, and a summary of the faults of processes.
-func (f frame) Problems() (list []suggestion) {
-	for i, reason := range f.Reasons {
-		list = append(list, suggestion{Text: reason})
-		if i < len(f.Next) {
-			list[i].Command = f.Next[i]
-		}
-	}
-
+func (f frame) Problems() []phrase.Reason {
+	list := phrase.Reasons(&f.Status)
 	if text := phrase.Trouble(f.Trouble); text != "" {
-		list = append(list, suggestion{text, phrase.TroubleCommand})
+		list = append(list, phrase.Reason{Text: text, Command: phrase.TroubleCommand})
 	}
 
 	return list

@@ -35,4 +35,8 @@ func Regress(c *Cluster) {
 	}
 	ro.Measurements = &admin.Measurements{EntryPoints: entries, Coverage: "1 of 41 handlers, 2 of 2 routes"}
 	ro.Ledger.Regressions = []admin.Regression{{Name: login}, {Name: odd, Failures: true}}
+
+	for i := range 3 {
+		c.Status.Reasons = append(c.Status.Reasons, Name(i)+" is rejected: not ready: "+ro.Message+"; deploy another release")
+	}
 }

@@ -34,6 +34,48 @@ func Shards(c admin.ShardCounts) string {
 	return strings.Join(words, ", ")
 }
 
+// A Reason says why a cluster is not healthy, with the command that follows from it, if there is one.
+type Reason struct{ Text, Command string }
+
+// Reasons returns the reasons of a status. Nodes that are rejected alike share one, without the message of the rollout.
+func Reasons(s *admin.Status) (list []Reason) {
+	nodes, index := map[string]int{}, map[string]int{} // by the cause of a rejection
+
+	for i, text := range s.Reasons {
+		//stylecheck:prose only shortens the output, with any wording
+		if node, cause, ok := strings.Cut(text, " is rejected: "); ok {
+			cause = withoutMessage(cause, s.Rollout)
+
+			nodes[cause]++
+			if nodes[cause] > 1 {
+				list[index[cause]].Text = fmt.Sprintf("%d nodes are rejected: %s", nodes[cause], cause)
+
+				continue
+			}
+
+			text, index[cause] = node+" is rejected: "+cause, len(list)
+		}
+
+		list = append(list, Reason{Text: text})
+		if i < len(s.Next) {
+			list[len(list)-1].Command = s.Next[i]
+		}
+	}
+
+	return list
+}
+
+// withoutMessage removes the message of a rollout from a text, which may quote it without the gate's name and the hint.
+func withoutMessage(text string, ro *admin.RolloutSummary) string {
+	if ro == nil || ro.Message == "" {
+		return text
+	}
+
+	bare := strings.TrimPrefix(strings.TrimSuffix(ro.Message, AcceptHint(ro.Revision)), admin.GateAnswers+": ")
+
+	return strings.NewReplacer(": "+ro.Message, "", ": "+bare, "").Replace(text)
+}
+
 // Next returns the commands that an operator can run on a rollout in progress.
 func Next(ro *admin.RolloutSummary) []string {
 	watch := fmt.Sprintf("segue rollout status %d --watch", ro.Revision)

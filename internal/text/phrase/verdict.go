@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// The results of a [Verdict]. A single gate has only Fail, NoData and Pass.
+// The results of a [Verdict]. A node gives a gate only Fail, NoData and Pass.
 const (
 	Fail    = "fail"
 	Suspect = "suspect"
@@ -37,11 +37,13 @@ func VerdictOf(ro *admin.Rollout, all bool) Verdict {
 
 	v.Message = strings.Replace(ro.Message, AcceptHint(ro.Revision), "", 1) // see [Acceptable]
 
-	order := []string{Fail, NoData, Pass}
-	slices.SortStableFunc(v.Gates, func(a, b admin.Opinion) int { return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict) })
+	order := []string{Fail, Suspect, NoData, Pass}
+	worstFirst := func(a, b admin.Opinion) int { return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict) }
 
+	slices.SortStableFunc(v.Gates, worstFirst)
 	v.conclude(ro, m)
 	v.dropRepetitions()
+	slices.SortStableFunc(v.Gates, worstFirst) // one may have turned out suspect
 
 	if !all {
 		v.Entries, v.Omitted = shortList(v.Entries)

@@ -91,7 +91,12 @@ func TestDashboard(t *testing.T) {
 	start("1.0.1", "errors")
 	shows(ctx, t, "#rollout", "rolled back")
 	shows(ctx, t, "#comparison", "Yes, a gate failed")
+	shows(ctx, t, "#verdict", "segue rollout accept 1")
+	shows(ctx, t, "#entries tbody:first-of-type", "failed\taccount.")
+	shows(ctx, t, "figure:has(.bad) p", "account.")
+	expect(ctx, t, `getComputedStyle(document.querySelector("#entries tbody")).backgroundColor === "rgba(0, 0, 0, 0)"`, false)
 	inspect(ctx, t, "failed", 1180)
+	inspect(ctx, t, "failed-phone", 380)
 	faulty.Kill()
 
 	settings := []string{"DELAY=1ms", "SEGUE_HOOK_BEFORE_MOVE=" + health.URL + "/migrate"}
@@ -121,7 +126,7 @@ func TestDashboard(t *testing.T) {
 	shows(ctx, t, "tbody", "1: 1.0.0 → 1.0.1")
 	inspect(ctx, t, "rollouts", 1180)
 	follow(ctx, t, "?rollout=1")
-	shows(ctx, t, "#gates", "none succeeds less often")
+	shows(ctx, t, "#verdict", "on the new release")
 
 	_, err = chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}},

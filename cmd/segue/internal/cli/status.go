@@ -47,8 +47,8 @@ func (a *app) statusText(s admin.Status) string {
 
 	t.Line("Cluster", "%s  %s", render.Cell(s.Cluster), a.Word(strings.ToUpper(string(s.Health))))
 
-	for _, r := range s.Reasons {
-		t.Line("", "%s", render.Cell(r))
+	for _, r := range phrase.Reasons(&s) {
+		t.Line("", "%s", render.Cell(r.Text))
 	}
 
 	if text := phrase.Trouble(s.Trouble); text != "" {

@@ -121,6 +121,19 @@ func TestHuman(t *testing.T) {
 	}
 }
 
+func TestScreenErasesAWrappedVerdict(t *testing.T) {
+	t.Parallel()
+
+	p, _, errs := testPrinter(nil)
+	s := p.NewScreen()
+	s.Draw(PaintWord("FAIL") + strings.Repeat("x", p.Width()))
+	s.Clear()
+
+	if !strings.HasSuffix(errs.String(), "\x1b[2A\x1b[J") {
+		t.Errorf("two rows were not erased: %q", errs.String())
+	}
+}
+
 func TestScreen(t *testing.T) {
 	t.Parallel()
 

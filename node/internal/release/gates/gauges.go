@@ -149,6 +149,8 @@ func resourceGauge(plot stats.Gauge, u *resources.Summary) (stats.Gauge, func(*g
 	r := plottedResources[0]
 	if plot.Verdict == phrase.Fail {
 		r = slices.MaxFunc(plottedResources, func(a, b plottedResource) int { return cmp.Compare(growth(a), growth(b)) })
+	} else {
+		plot.Verdict = "" // the gate also passes before it has judged the heap
 	}
 
 	if u.New.Nodes == 0 {
