@@ -25,7 +25,9 @@ type metric struct {
 
 // metrics are plotted for the topics that no gate measures.
 var metrics = []metric{
-	{stats.Traffic, "Calls per second", stats.Number, func(l stats.Load, d time.Duration) float64 { return float64(l.Turns) / d.Seconds() }},
+	{stats.Traffic, "Calls per second", stats.Number, func(l stats.Load, d time.Duration) float64 {
+		return float64(l.Turns) / d.Seconds()
+	}},
 	{stats.Errors, "Error rate", stats.Percent, func(l stats.Load, _ time.Duration) float64 {
 		return 100 * float64(l.Failed) / float64(l.Turns)
 	}},

@@ -83,7 +83,9 @@ func (r *rollout) Live() bool {
 // detailed returns a rollout with the comparison of its releases.
 func (s *site) detailed(ro *admin.Rollout, newest bool, now time.Time) *rollout {
 	r := rolloutOf(ro, now)
-	r.Newest, r.Verdict, r.Acceptable = newest, phrase.VerdictOf(ro, false), newest && phrase.Acceptable(ro)
+	r.Newest = newest
+	r.Verdict = phrase.VerdictOf(ro, false)
+	r.Acceptable = newest && phrase.Acceptable(ro)
 	r.Message, r.Answer = r.Verdict.Message, answers[r.Verdict.Result]
 	r.Plots = plots(s.src.Trend(ro.Revision))
 

@@ -33,11 +33,15 @@ func TestVerdictIsSaidOnce(t *testing.T) {
 func TestOverdueRolloutSaysWhy(t *testing.T) {
 	t.Parallel()
 
-	for phase, want := range map[admin.Phase]string{admin.Gating: "gating waiting send traffic", admin.Baking: "extended by"} {
+	for want, phase := range map[string]admin.Phase{"gating waiting send traffic": admin.Gating, "extended by": admin.Baking} {
 		c := apitest.Example(time.Now())
 		ro := &c.Rollouts[0]
-		ro.Phase, ro.Message, ro.Gates = phase, "send traffic", []string{"errors"}
-		ro.Automatic, ro.StageMS, ro.BakeMS = true, 1000, 1000
+		ro.Phase = phase
+		ro.Message = "send traffic"
+		ro.Gates = []string{"errors"}
+		ro.Automatic = true
+		ro.StageMS = 1000
+		ro.BakeMS = 1000
 
 		if page, _ := get(t, c, "/"); !strings.Contains(words(t, page), want) {
 			t.Errorf("the page lacks %q:\n%s", want, words(t, page))

@@ -16,9 +16,10 @@ func Regress(c *Cluster) {
 	)
 
 	well := admin.RouteStats{Requests: 400, P90MS: 2}
+	broken := admin.RouteStats{Requests: 30, Failed: 20, Unusual: 10}
 	entries := []admin.EntryPoint{
 		{Name: login, Status: admin.EntryFailed, Why: why, Old: well, New: admin.RouteStats{Requests: 79, Rejected: 79}},
-		{Name: odd, Status: admin.EntryFailed, Why: odd + " failed", Old: well, New: admin.RouteStats{Requests: 30, Failed: 20, Unusual: 10}},
+		{Name: odd, Status: admin.EntryFailed, Why: odd + " failed", Old: well, New: broken},
 		{Name: "campaign.donate", Status: admin.EntryPassed, Old: well, New: well},
 	}
 

@@ -13,7 +13,7 @@ const (
 	maxRows  = 8 // entry points of one status in a short list
 	maxNames = 5 // in the line for the others
 
-	// notableRise is the rise in the share of errors that is pointed out even if the gates have excused it.
+	// The rise in the share of errors that is pointed out even if the gates have excused it.
 	notableRise = 0.2
 )
 

@@ -54,6 +54,7 @@ func VerdictOf(ro *admin.Rollout, all bool) Verdict {
 
 func (v *Verdict) conclude(ro *admin.Rollout, m *admin.Measurements) {
 	back := slices.Contains([]admin.Phase{admin.Aborting, admin.RollingBack, admin.RolledBack, admin.Failed}, ro.Phase)
+	//stylecheck:prose the log keeps only the message, which begins with the gate; without a match it is shown as it is
 	cited := func(gate string) bool { return strings.HasPrefix(v.Message, gate+": ") }
 
 	switch {

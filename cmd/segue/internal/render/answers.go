@@ -18,7 +18,11 @@ func (p *Printer) AnswersText(a *admin.Answers) string {
 	var b strings.Builder
 
 	differences := &Table{Columns: []Column{
-		{Name: "HANDLER"}, {Name: "FIELD"}, {Name: "DIFFERENCE", Paint: PaintWord}, {Name: "PROCESSES", Right: true}, {Name: "EXAMPLE KEYS"},
+		{Name: "HANDLER"},
+		{Name: "FIELD"},
+		{Name: "DIFFERENCE", Paint: PaintWord},
+		{Name: "PROCESSES", Right: true},
+		{Name: "EXAMPLE KEYS"},
 	}}
 	values := &Table{Columns: []Column{{Name: "HANDLER"}, {Name: "FIELD"}, {Name: "KEY"}, {Name: "OLD"}, {Name: "NEW"}, {Name: "MESSAGE"}}}
 	skipped := &Table{Columns: []Column{{Name: "NOT COMPARED"}, {Name: "PROCESSES", Right: true}, {Name: "REASON"}}}

@@ -17,7 +17,7 @@ const (
 	fieldSends  = "sends"
 	fieldEnded  = "ended"
 
-	// fieldPanic lies outside of fieldError, so that no declaration or noise of errors covers it. Reports show it as fieldError.
+	// A panic lies outside of fieldError, so that no declaration or noise of errors covers it. Reports show it as fieldError.
 	fieldPanic = "panic"
 )
 

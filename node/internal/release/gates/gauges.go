@@ -63,7 +63,9 @@ func levels(entries []judgedEntry, value func(paired.Requests) float64) map[stri
 		}
 
 		if w := float64(r.New.Count); entries[i].Status == admin.EntryPassed && !math.IsNaN(p.Old+p.New) {
-			former, next, weights = former+w*p.Old, next+w*p.New, weights+w
+			former += w * p.Old
+			next += w * p.New
+			weights += w
 		}
 	}
 
@@ -85,14 +87,20 @@ func gaugeOf(result gate.Opinion, o *overview) (stats.Gauge, func(*gauges) (stat
 	case !g.CountsTurns():
 		return plot, nil
 	case factor > 0:
-		plot.Topic, plot.Title, plot.Unit, plot.Axis = stats.Latency, "Latency so far, p90", stats.Nanoseconds, latencyAxis
+		plot.Topic = stats.Latency
+		plot.Title = "Latency so far, p90"
+		plot.Unit = stats.Nanoseconds
+		plot.Axis = latencyAxis
 
 		return entryGauge(plot, o.Entries, func(g *gauges) map[string]stats.Pair { return g.latency }, func(e judgedEntry) bool {
 			return e.Status == admin.EntrySlow || (result.Verdict == gate.NoData && p90(e.Runs.New) > float64(factor)*p90(e.Runs.Old))
 		})
 	}
 
-	plot.Topic, plot.Title, plot.Unit, plot.Axis = stats.Errors, "Error rate so far", stats.Percent, errorAxis
+	plot.Topic = stats.Errors
+	plot.Title = "Error rate so far"
+	plot.Unit = stats.Percent
+	plot.Axis = errorAxis
 
 	return entryGauge(plot, o.Entries, func(g *gauges) map[string]stats.Pair { return g.errors }, func(e judgedEntry) bool {
 		return e.Status != admin.EntrySlow && errorPercent(e.Runs.New) > 0 && !(errorPercent(e.Runs.New) <= errorPercent(e.Runs.Old))
@@ -157,7 +165,10 @@ func resourceGauge(plot stats.Gauge, u *resources.Summary) (stats.Gauge, func(*g
 		return plot, nil
 	}
 
-	plot.Title, plot.Subject, plot.Unit, plot.Axis = r.title, "sum of the nodes", r.unit, r.spare
+	plot.Title = r.title
+	plot.Subject = "sum of the nodes"
+	plot.Unit = r.unit
+	plot.Axis = r.spare
 
 	return plot, func(g *gauges) (stats.Pair, bool) {
 		return stats.Pair{Old: r.of(&g.usage.Old), New: r.of(&g.usage.New)}, g.usage.New.Nodes > 0
