@@ -104,6 +104,10 @@ func (v *Verdict) weigh(m *admin.Measurements, passed bool) {
 		v.Gates[i].Why = strings.Replace(v.Gates[i].Why, v.Headline+"; ", "", 1)
 	}
 
+	if n := count(v.Entries, func(e admin.EntryPoint) bool { return e.Status == admin.EntryIntended }); n > 0 {
+		v.Headline += "; " + Plural(n, "intended change", "intended changes")
+	}
+
 	if worse > 0 {
 		v.Headline += "; " + Plural(worse, "entry point has", "entry points have") + " more errors, which no gate attributes to the release"
 	}
