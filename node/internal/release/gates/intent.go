@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
@@ -133,7 +134,7 @@ func (ev *Evaluator) offer(ctx context.Context, revision segue.Revision, list []
 		return why
 	}
 
-	hint := fmt.Sprint("; if that is intended: segue rollout accept ", revision)
+	hint := phrase.AcceptHint(revision)
 
 	return wire.Clip(why, ownership.MaxTextLen-len(hint)) + hint
 }

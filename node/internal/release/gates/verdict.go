@@ -37,11 +37,15 @@ func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
 
 	if rise, factor := g.Limits(); factor > 0 {
 		f.entries = p.comparison.Latency(factor, paired.Contention{Most: o.Contention(0.9), Tail: o.Contention(0.999)})
-		passed = fmt.Sprintf("no judged entry point is over %d times slower", factor)
+		passed = fmt.Sprintf("no judged entry point is significantly over %d times slower", factor)
 	} else {
 		f.entries = p.comparison.Errors(rise, p.waivers)
 		coverage, _ := paired.Coverage(p.comparison.Summaries())
 		judged, passed = "judged "+coverage+"; ", "none succeeds less often"
+
+		if len(p.waivers) > 0 {
+			passed += ", except as intended"
+		}
 	}
 
 	const tooFew = "%sthe %s release has had %.0f of the %d runs that a pass needs"
