@@ -92,14 +92,8 @@ func (s *Stats) countRoute(q *request, named string, run Run, former *formerRele
 		run.Outcome = paired.Rejected
 	}
 
-	if stem, versioned := stemOf(q.path); versioned {
-		run.Key = stem
-
-		if lacking && former != nil && former.files.mayHave(q.path) {
-			run.Outcome = paired.Outdated
-		} else if !q.secondTry {
-			s.noteFile(q.path)
-		}
+	if !s.classifyFile(q, &run, lacking, former) {
+		return
 	}
 
 	was := former.route(q)

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
 // maxFiles bounds [Files]. A full list stands for any file.
-const maxFiles = 2048
+const maxFiles = 4096
 
-// Files holds the sorted hashes of the versioned files that a release's clients have asked for, such as /assets/app.7d793037.js.
-// It is part of the wire format, and is never modified.
+// Files holds the sorted hashes of the versioned files that a release's clients have asked for, such as /assets/app.7d793037.js,
+// and of their stems. It is part of the wire format, and is never modified.
 type Files []uint32
 
 // Union returns the files of both lists.
@@ -38,15 +40,31 @@ func (s *Stats) Files() Files {
 	return s.files
 }
 
-func (s *Stats) noteFile(file string) {
-	if s.Files().covers(file) {
-		return
+// classifyFile adapts the run of a request for a versioned file, and reports whether it counts. The first 404 for a file that is
+// unknown in any version does not: an open page of the old release may be loading a rare part of itself.
+func (s *Stats) classifyFile(q *request, run *Run, lacking bool, former *formerRelease) (counts bool) {
+	stem, versioned := stemOf(q.path)
+	if !versioned {
+		return true
+	}
+
+	run.Key = stem
+
+	switch {
+	case lacking && former != nil && former.files.mayHave(q.path):
+		run.Outcome = paired.Outdated
+
+		return true
+	case q.secondTry, s.Files().covers(q.path):
+		return true
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.files = s.files.Union(Files{hash(file)})
+	s.files = s.files.Union(Files{hash(q.path), hash(stem)})
+
+	return !lacking || former == nil || former.files.covers(stem)
 }
 
 // stemOf returns what the versions of a page's asset have in common: "app.js" for /assets/app.7d793037.js or /v12/app.js. It
