@@ -24,10 +24,10 @@ const biddingShards = 16
 var errOutbid = errors.New("outbid")
 
 // bidding returns a release whose message "bid" runs f. Without f, it lacks the message.
-func bidding(name string, f func(key string) error) node.Config {
+func bidding(name string, f func(key string) error, declared ...node.MessageOption) node.Config {
 	options := []node.KindOption{node.Errors(segue.DeclareError("outbid", http.StatusConflict, errOutbid))}
 	if f != nil {
-		options = append(options, action("bid", func(t *node.Turn, _ *counter) error { return f(t.Key()) }))
+		options = append(options, action("bid", func(t *node.Turn, _ *counter) error { return f(t.Key()) }, declared...))
 	}
 
 	cfg := release(name, options...)
@@ -129,6 +129,29 @@ func TestGatesCompareTheSameShards(t *testing.T) {
 					t.Errorf("the rollout is %s (%s), want the reason %q", ro.Phase, ro.Message, tt.why)
 				}
 			})
+		})
+	}
+}
+
+func TestAHandlerMayDeclareMoreRejections(t *testing.T) {
+	t.Parallel()
+
+	for field, want := range map[string]admin.Phase{"error": admin.Completed, "reply": admin.RolledBack} {
+		synctest.Test(t, func(t *testing.T) {
+			c := seguetest.New(t)
+			old := c.Start(bidding("1.0.0", takes(0, nil)))
+			c.Start(bidding("1.0.1", takes(0, errOutbid), node.Changed("Bids must reach the reserve.", field)))
+
+			defer keepBidding(t, old)()
+
+			c.Advance(5 * time.Second)
+
+			ro, err := c.Admin().StartRollout(t.Context(), admin.StartRequest{To: "1.0.1", Stages: []int{25, 100}, StageMS: 15_000, Gates: []string{"errors"}})
+			must(t, err)
+
+			if got := c.WaitRollout(ro.Revision); got.Phase != want {
+				t.Errorf("with a change of %s, the rollout is %s (%s), want %s", field, got.Phase, got.Message, want)
+			}
 		})
 	}
 }
