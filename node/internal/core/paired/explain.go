@@ -11,8 +11,8 @@ import (
 const (
 	// Without a control, the share of successful requests may fall by this much, as when many sessions expire together.
 	drift = 0.25
-	// A larger fall must then last for this many samples.
-	driftSamples = 15
+	// A larger fall must then hold over this many samples.
+	driftSamples = 45
 	// Without counts by client, it may fall by this much.
 	coarseDrift = 0.5
 

@@ -6,6 +6,9 @@ package paired
 // keptDemand is the fraction of its former requests from which a replaced entry point is still in use.
 const keptDemand = 0.5
 
+// minOutdated is the excess of requests for unreplaced files from which further versions are not worth waiting for.
+const minOutdated = 30
+
 // excused selects the leftovers of an entry point that do not count now. It also selects those of them that may come to count.
 func (c *Comparison) excused(e *entry) (excused, undecided selection) {
 	for _, o := range [...]Outcome{Removed, Outdated} {
@@ -14,11 +17,13 @@ func (c *Comparison) excused(e *entry) (excused, undecided selection) {
 		}
 
 		excess, needed := c.lingering(e), float64(minEvents)
-		if o == Outdated {
-			excess = e.unreplaced()
-		}
 
-		if c.stage.Overdue {
+		switch {
+		case o == Outdated && c.stage.Overdue:
+			excess = e.unreplaced()
+		case o == Outdated:
+			excess, needed = e.unreplaced(), minOutdated
+		case c.stage.Overdue:
 			needed = minOverdue
 		}
 
