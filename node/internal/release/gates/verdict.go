@@ -33,18 +33,18 @@ func progressOf(ro *ownership.Rollout, inPhase time.Duration) paired.Stage {
 
 // judge evaluates an errors or latency gate. The reason begins with what has failed, or else says how much was judged.
 func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
-	var judged, passed string
+	var judged, result string
 
 	if rise, factor := g.Limits(); factor > 0 {
 		f.entries = p.comparison.Latency(factor, paired.Contention{Most: o.Contention(0.9), Tail: o.Contention(0.999)})
-		passed = fmt.Sprintf("no judged entry point is significantly over %d times slower", factor)
+		result = fmt.Sprintf("no judged entry point is significantly over %d times slower", factor)
 	} else {
 		f.entries = p.comparison.Errors(rise, p.waivers)
 		coverage, _ := paired.Coverage(p.comparison.Summaries())
-		judged, passed = "judged "+coverage+"; ", "none succeeds less often"
+		judged, result = "judged "+coverage+"; ", "none succeeds less often"
 
 		if len(p.waivers) > 0 {
-			passed += ", except as intended"
+			result += ", except as intended"
 		}
 	}
 
@@ -56,7 +56,7 @@ func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
 	case former < gate.Enough:
 		f.why, f.idle = fmt.Sprintf(tooFew, judged, "old", former, gate.Enough), true
 	default:
-		f.verdict, f.why = gate.Pass, judged+passed
+		f.verdict, f.why = gate.Pass, judged+result
 	}
 
 	worst := f.entries.Worst()
