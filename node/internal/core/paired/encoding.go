@@ -86,3 +86,26 @@ func (s Shards) Refine() Shards {
 
 	return fine
 }
+
+// allRoutes is the name of the entry point that [Reading.SumRoutes] adds.
+const allRoutes = "/(all)"
+
+// SumRoutes adds an entry point with the requests and rejections of all routes. Segue 0.5.0 does not count the response of
+// middleware for the requested route, so only the sum shows that middleware has begun to refuse every client.
+func (r Reading) SumRoutes() {
+	var sum Shards
+
+	for name, route := range r {
+		if class, _ := ParseName(name); class == Route {
+			sum = sum.Plus(route.Shards)
+		}
+	}
+
+	for group, c := range sum {
+		sum[group] = Counts{runs: c.Runs(), Rejected: c.count(only(Rejected))}
+	}
+
+	if len(sum) > 0 {
+		r[allRoutes] = Runs{Shards: sum}
+	}
+}

@@ -57,8 +57,10 @@ func (ev *Evaluator) Run(ctx context.Context) error {
 	w := watcher{ev: ev, events: ev.Cluster.Follow(0, false, nil), crashes: newCrashLog()}
 
 	for w.wait(ctx) {
-		for _, c := range ev.Routes.Counters() {
-			c.Age(interval)
+		for _, routes := range []*routestats.Stats{ev.Routes, ev.Routes.Coarse()} {
+			for _, c := range routes.Counters() {
+				c.Age(interval)
+			}
 		}
 
 		ev.Meter.Tick()

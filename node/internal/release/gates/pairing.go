@@ -25,6 +25,7 @@ type pairing struct {
 	last        map[segue.Incarnation]paired.Reading
 	seeded      bool // a baseline has arrived, from an old node or from another evaluating node
 	unsupported bool // a member runs Segue 0.3.0 or earlier, which does not count runs by shard
+	coarse      bool // a member runs Segue 0.5.0, so all are asked to count as it does
 	stage       paired.Stage
 	waivers     paired.Waivers
 	declared    map[string][]Declaration // by release
@@ -56,6 +57,13 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 		return p.fetch(ctx, m.Node, m.Release == ro.From && p.last[m.Inc] == nil)
 	})
 	p.unsupported = errors.Is(err, segue.ErrUnsupported)
+
+	if !p.coarse && slices.ContainsFunc(reports, func(r report) bool { return r.total.coarse }) {
+		p.coarsen()
+		p.sample(ctx, ro, members, inPhase)
+
+		return
+	}
 
 	increase := map[string]paired.Reading{ro.From: {}, ro.To: {}}
 	history := reading{runs: paired.Reading{}}
@@ -91,13 +99,29 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 	p.comparison.Advance(increase[ro.From], increase[ro.To], p.stage)
 }
 
+// coarsen starts over with the counts of Segue 0.5.0.
+func (p *pairing) coarsen() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.coarse, p.seeded = true, false
+	p.comparison = paired.Comparison{}
+
+	clear(p.last)
+}
+
 func (p *pairing) fetch(ctx context.Context, node segue.NodeID, withHistory bool) (r report, err error) {
 	if withHistory {
-		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently, Routes: true, Detailed: true})
+		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently, Routes: true, Detailed: !p.coarse})
 	}
 
 	if err == nil {
-		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart, Routes: true, Detailed: true})
+		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart, Routes: true, Detailed: !p.coarse})
+	}
+
+	if p.coarse {
+		r.history.runs.SumRoutes()
+		r.total.runs.SumRoutes()
 	}
 
 	return r, err

@@ -68,10 +68,10 @@ func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse
 
 	switch q.Span {
 	case sinceStart:
-		r = page(ev.counters(), q, (*paired.Counter).Read)
+		r = page(ev.counters(q.Detailed), q, (*paired.Counter).Read)
 		r.Declared = ev.Declared
 	case recently:
-		r = page(ev.counters(), q, (*paired.Counter).Recent)
+		r = page(ev.counters(q.Detailed), q, (*paired.Counter).Recent)
 		r.Files = ev.Routes.Files()
 	case baselineOfRollout:
 		baseline := ev.pairing.Load().baseline(q.Revision)
@@ -85,9 +85,14 @@ func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse
 }
 
 // counters returns the counters of all entry points.
-func (ev *Evaluator) counters() map[string]*paired.Counter {
+func (ev *Evaluator) counters(detailed bool) map[string]*paired.Counter {
+	routes := ev.Routes
+	if !detailed {
+		routes = routes.Coarse()
+	}
+
 	all := ev.Counters()
-	maps.Copy(all, ev.Routes.Counters())
+	maps.Copy(all, routes.Counters())
 
 	return all
 }
@@ -158,6 +163,7 @@ type reading struct {
 	runs     paired.Reading
 	files    routestats.Files
 	declared []Declaration
+	coarse   bool // the routes are counted as by Segue 0.5.0
 }
 
 // read fetches all pages. An older Segue refuses a request with a field that it does not know, and is then asked for less.
@@ -189,7 +195,7 @@ func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest
 		}
 
 		if !r.More {
-			return reading{runs: runs, files: r.Files, declared: r.Declared}, nil
+			return reading{runs: runs, files: r.Files, declared: r.Declared, coarse: q.Routes && !q.Detailed}, nil
 		}
 	}
 }

@@ -200,11 +200,13 @@ func (e *exchange) countPanic(value any) {
 
 // count counts the request. One that was counted while it was open counts again if it ends badly. The caller holds e.mu.
 func (e *exchange) count() {
-	e.response.pattern = cmp.Or(e.named, e.response.pattern)
+	named := e.response
+	named.pattern = cmp.Or(e.named, named.pattern)
 
 	run := classify(&e.request, &e.response)
 	if !e.counted || run.Panicked || (e.outcome.Timed() && !run.Outcome.Timed()) {
-		e.stats.attribute(&e.request, &e.response, run)
+		e.stats.attribute(&e.request, &named, run)
+		e.stats.countCoarse(&e.request, &e.response, run)
 	}
 
 	e.counted, e.outcome = true, run.Outcome

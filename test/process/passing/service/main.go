@@ -1,5 +1,5 @@
 // Program service is a web service, which also builds with Segue 0.5.0. Its variables are HTTP_ADDR, RELEASE and ROLE. The roles
-// "proxy" and "backend" serve the same routes without Segue, through one hop with TLS.
+// "proxy" and "backend" serve the same routes without Segue, through one hop with TLS. The role "website" has routes for the gates.
 package main
 
 import (
@@ -28,6 +28,8 @@ func main() {
 	var err error
 
 	switch mux := http.NewServeMux(); os.Getenv("ROLE") {
+	case "website":
+		serveWebsite()
 	case "backend":
 		routes(nil, mux)
 		err = serveBackend(mux)

@@ -1,0 +1,152 @@
+//go:build e2e
+
+package passing_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+)
+
+const itemRoute = "GET /items/{id}"
+
+// visit sends a user's requests for an item, a missing path and a live query, and one that middleware refuses with each status.
+// The gates judge the outcomes.
+func visit(ctx context.Context, addr string, user int, refusals []int) {
+	paths := []string{fmt.Sprint("/items/", user), fmt.Sprint("/admin", user, ".php")}
+	for _, status := range refusals {
+		paths = append(paths, fmt.Sprint("/items/", user, "?refuse=", status))
+	}
+
+	for _, path := range paths {
+		r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, http.NoBody)
+		r.Header = headerOf(user)
+
+		if resp, err := client.Do(r); err == nil {
+			io.Copy(io.Discard, resp.Body)
+			resp.Body.Close()
+		}
+	}
+
+	socket, _, err := websocket.Dial(ctx, "ws://"+addr+"/live/socket", &websocket.DialOptions{HTTPHeader: headerOf(user)})
+	if err != nil {
+		return
+	}
+	defer socket.CloseNow()
+
+	socket.Read(ctx) // the greeting
+	socket.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"watch","id":1,"kind":"counter","key":"%d","name":"get","message":{}}`, user))
+	socket.Read(ctx)
+}
+
+// deployWebsite replaces one program by another while users visit it, and returns the ended rollout as each node reports it.
+func deployWebsite(t *testing.T, programs [2]string, refusals []int, env ...string) (reports [2]admin.Rollout) {
+	t.Helper()
+
+	f, addr := fleettest.New(t), fleettest.Addr(t)
+	old, next := f.NewNode("old"), f.NewNode("new")
+
+	visitAll := func() {
+		var visits sync.WaitGroup
+
+		for user := range users {
+			visits.Go(func() { visit(fleettest.Context(t, fleettest.Timeout), addr, user, refusals) })
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		visits.Wait()
+	}
+
+	fleettest.Must(t, old.Start(fleet.Command{
+		Args: []string{programs[0], "--production", "--data-dir", t.TempDir(), "--shards", "8"},
+		Env:  []string{"ROLE=website", "RELEASE=" + oldRelease, "HTTP_ADDR=" + addr},
+	}))
+	fleettest.Eventually(t, "the old node is ready", func() error { return old.Probe(t.Context(), "/readyz") })
+
+	for range 4 {
+		visitAll()
+	}
+
+	fleettest.Must(t, next.Start(fleet.Command{
+		Args: []string{
+			programs[1], "--production", "--data-dir", t.TempDir(), "--join", old.Addrs.Gossip,
+			"--rollout-stages", "50,100", "--rollout-stage-time", "8s", "--rollout-bake", "8s",
+		},
+		Env: append(env, "ROLE=website", "RELEASE="+newRelease, "HTTP_ADDR="+fleettest.Addr(t)),
+	}))
+
+	for i, n := range []*fleet.Node{old, next} {
+		fleettest.Eventually(t, "the rollout ends", func() (err error) {
+			visitAll()
+
+			reports[i], err = n.Admin.Rollout(t.Context(), 1)
+			if err == nil && !reports[i].Phase.Ended() {
+				err = fmt.Errorf("it is %s: %+v", reports[i].Phase, reports[i].Opinions)
+			}
+
+			return err
+		})
+	}
+
+	return reports
+}
+
+func TestGatesBesideSegue050(t *testing.T) {
+	t.Parallel()
+
+	for direction, programs := range map[string][2]string{"upgrade": {released(t), current(t)}, "downgrade": {current(t), released(t)}} {
+		for name, tt := range map[string]struct {
+			refusals []int
+			env, why string
+		}{
+			"good":                   {refusals: []int{401, 401, 429}},
+			"good and shedding load": {refusals: []int{503}},
+			"failing":                {refusals: []int{401}, env: "STATUS=500", why: "status 500"},
+			"rejecting":              {refusals: []int{401}, env: "STATUS=401", why: "status 401"},
+			"failing middleware":     {refusals: []int{401}, env: "REFUSE=500", why: "status 500"},
+			"rejecting middleware":   {env: "REFUSE=401", why: "rejected"},
+		} {
+			t.Run(direction+"/"+name, func(t *testing.T) {
+				t.Parallel()
+
+				for _, ro := range deployWebsite(t, programs, tt.refusals, strings.Fields(tt.env)...) {
+					if (ro.Phase == admin.Completed) != (tt.why == "") || !strings.Contains(ro.Message, tt.why) {
+						t.Fatalf("the rollout is %s (%s), want the reason %q; routes: %+v", ro.Phase, ro.Message, tt.why, ro.Measurements.Routes)
+					}
+
+					if tt.why == "" {
+						checkItems(t, ro.Measurements.Routes)
+					}
+				}
+			})
+		}
+	}
+}
+
+// checkItems requires that no count of the other version was taken for another.
+func checkItems(t *testing.T, routes []admin.RouteComparison) {
+	t.Helper()
+
+	i := slices.IndexFunc(routes, func(r admin.RouteComparison) bool { return r.Pattern == itemRoute })
+	if i < 0 {
+		t.Fatalf("the routes are %+v", routes)
+	}
+
+	for _, s := range []admin.RouteStats{routes[i].Old, routes[i].New} {
+		if s.Requests == 0 || s.Failed+s.Rejected+s.Unusual > 0 || s.P90MS < 30 {
+			t.Errorf("got %+v, want only successes of at least 30 ms", routes[i])
+		}
+	}
+}
