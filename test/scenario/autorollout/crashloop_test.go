@@ -230,3 +230,28 @@ func TestBadFixForACrashLoop(t *testing.T) {
 		}
 	})
 }
+
+// The only new pod replaces one of the dead voters, and no further pod comes until it is ready.
+func TestAVoterWithoutAReplacementIsNotAwaited(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+
+	simulateWith(t, good("1.0.0"), 1, func(cfg node.Config) node.Config {
+		cfg.Voters, cfg.Mirrors = 5, 1
+		cfg.DataDir = dir + "/" + cfg.Name
+
+		return cfg
+	}, func(d *deployment) {
+		d.paused, d.writesPerTick = true, 0
+		doomed := []*pod{d.launch(d.template), d.launch(d.template)}
+
+		for _, p := range doomed {
+			d.run(15 * time.Second)
+			d.Kill(p.Node)
+		}
+
+		d.pods, d.paused = d.pods[:replicas], false
+		d.deploy(good("1.0.1"))
+	})
+}

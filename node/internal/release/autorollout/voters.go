@@ -2,7 +2,6 @@ package autorollout
 
 import (
 	"context"
-	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/membership"
@@ -23,7 +22,7 @@ func (v *View) endangersQuorum() bool {
 	return ro.Revision > v.Settled && ro.Undoes == 0 && ro.To == t.Members[v.Self].Release && hosts(t, ro.From) > 0
 }
 
-// findVoters maintains [View].MissingVoter until each voter has answered once or lost its vote, or this node is ready.
+// findVoters maintains [View].MissingVoter until no voter is awaited, or this node is ready.
 func (d *Driver) findVoters(ctx context.Context) {
 	defer d.setMissing("")
 
@@ -32,19 +31,43 @@ func (d *Driver) findVoters(ctx context.Context) {
 	for d.Readiness.Err() != nil {
 		members := d.Cluster.Members()
 
-		i := slices.IndexFunc(members, func(m membership.Member) bool { return m.Raft.Votes() && !answered[m.Node] })
-		if i < 0 {
-			return
+		d.setMissing(awaitedVoter(members, answered))
+
+		for i := range members {
+			if m := &members[i]; m.Raft.Votes() && !answered[m.Node] {
+				answered[m.Node] = d.Cluster.Greet(ctx, m.Node) == nil
+			}
 		}
 
-		voter := &members[i]
-		d.setMissing(voter.Name.String())
-
-		answered[voter.Node] = d.Cluster.Greet(ctx, voter.Node) == nil
-		if !answered[voter.Node] && !clock.Pause(ctx, decideEvery) {
+		if awaitedVoter(members, answered) == "" || !clock.Pause(ctx, decideEvery) {
 			return
 		}
 	}
+}
+
+// awaitedVoter names a voter that has not answered. It returns "" if no node could replace that voter and the quorum survives
+// the loss of another, because the orchestrator may add no node until this one is ready.
+func awaitedVoter(members []membership.Member, answered map[segue.NodeID]bool) (name string) {
+	var voters, present, replacements int
+
+	for i := range members {
+		switch m := &members[i]; {
+		case m.Raft.Votes() && answered[m.Node]:
+			voters++
+			present++
+		case m.Raft.Votes():
+			voters++
+			name = m.Name.String()
+		case m.Inc != 0 && !m.Fenced:
+			replacements++
+		}
+	}
+
+	if replacements == 0 && present-1 > voters/2 {
+		return ""
+	}
+
+	return name
 }
 
 func (d *Driver) setMissing(name string) {
