@@ -21,7 +21,8 @@ type Judgement struct {
 	// Fixes is set if no gate objects, the old release fails most calls, and the new one clearly does not.
 	// Stages then end without waiting for their time.
 	Fixes bool
-	// Holds is set while a gate has seen failures, and awaits the data to judge them. The bake then continues beyond its time.
+	// Holds is set while a gate awaits the data to judge failures, or after the loss of the evaluating node.
+	// The bake then continues beyond its time.
 	Holds bool
 }
 

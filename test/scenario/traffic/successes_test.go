@@ -166,6 +166,25 @@ func TestOneRefusalDelaysTheEndAndStaysVisible(t *testing.T) {
 	}, login(http.StatusOK))
 }
 
+func TestTheBakeOutlastsTheLossOfTheEvaluatingNode(t *testing.T) {
+	t.Parallel()
+
+	for status, why := range map[int]string{http.StatusOK: "", http.StatusUnauthorized: "/login rejected"} {
+		simulate(t, func(s *site) {
+			s.Advance(5 * time.Second) // until all vote
+			s.deploy(s.logins(0), login(status))
+			s.visitUntil(nobody(), func(ro *admin.Rollout) bool { return ro.Phase == admin.Baking })
+			s.Advance(5 * time.Second)
+
+			s.Partition(s.old[0])
+			defer s.Heal()
+
+			s.old = s.old[1:]
+			s.expectVerdict(s.visitUntil(s.logins(200*time.Millisecond), ended), why)
+		}, login(http.StatusOK), func(cfg *node.Config, _ *http.Server) { cfg.Voters, cfg.Mirrors = 3, 1 })
+	}
+}
+
 func TestARolloutCanRequireData(t *testing.T) {
 	t.Parallel()
 

@@ -45,6 +45,11 @@ type watched struct {
 	copied    int64     // the value of updated when followPairing last succeeded
 }
 
+// mayExtend reports whether the bake may still be extended to count runs.
+func (c *watched) mayExtend(ro *ownership.Rollout) bool {
+	return c.evaluation.pairing != nil && !progressOf(ro, time.Since(c.updatedAt)).Overdue
+}
+
 // wait returns after one interval, and reports false if ctx is done. It returns at once when a rollout starts,
 // because turns count only from the first sample on. It also does when a rollback begins, so that this node's
 // status shows the failed gate without delay.
@@ -201,7 +206,8 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		switch {
 		case err != nil && rollout.Judged(ro) && len(ro.Gates) > 0: // an outdated pass must not start the next stage
 			c.judgement = rollout.Judgement{
-				Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding", Holds: c.judgement.Holds,
+				Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding",
+				Holds: c.mayExtend(ro),
 			}
 		case err != nil:
 		case r.Totals == nil, !lastResort && (!r.Seniority || (r.Declines && r.Revision == ro.Revision)):
@@ -292,6 +298,11 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
 	if j.Verdict == gate.Fail && rollout.Judged(ro) {
 		j.Why = w.ev.offer(ctx, ro.Revision, c.evaluation.regressions(), j.Why)
+	}
+
+	// A node that has taken over lacks the evidence of its predecessor, and the runs in between.
+	if c.observedMS < min(c.totals.ElapsedMS, settleTime.Milliseconds()) && c.mayExtend(ro) {
+		j.Holds = true
 	}
 
 	if j.Verdict != c.judgement.Verdict {
