@@ -31,7 +31,11 @@ func (s *socket) entryPoint(f *frame) (name string, exposed bool) {
 // count reports a request to the gates. The run describes it as it is without an error.
 func (s *socket) count(f *frame, run routestats.Run, err error) {
 	name, exposed := s.entryPoint(f)
-	run.Key = f.Key
+	run.Key, run.Lasts = f.Key, true // a call too is authorized by the cookies of its socket's handshake
+
+	if errors.Is(err, segue.ErrNotYetServed) { // the process is still on the old release
+		return
+	}
 
 	if err != nil {
 		e := redact(err)
@@ -69,6 +73,6 @@ func (s *socket) countCall(f *frame, began time.Time, reply []byte, err error) {
 // started reports the first result of a subscription.
 func (sub *subscription) started(ctx context.Context, o paired.Outcome, err error) {
 	if ctx.Err() == nil && !sub.counted.Swap(true) {
-		sub.socket.count(sub.request, routestats.Run{Outcome: o, Lasts: true}, err)
+		sub.socket.count(sub.request, routestats.Run{Outcome: o}, err)
 	}
 }
