@@ -3,6 +3,7 @@ package routestats
 import (
 	"net/http"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/segue-cluster/segue/node/internal/core/paired"
@@ -65,6 +66,9 @@ func addsSlash(q *request, pattern string) bool {
 	return q.path != directory && strings.TrimPrefix(pattern, q.method+" ") == directory
 }
 
+// methodPath matches the path of an RPC method, with any prefix.
+var methodPath = regexp.MustCompile(`^[\w./-]*/[A-Za-z_]\w*$`)
+
 // countMethod counts an RPC. The client chooses the path, so it reports false unless either release has such a method.
 func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRelease) bool {
 	at := entryPoint{paired.RPC, q.path}
@@ -73,7 +77,7 @@ func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRele
 	switch {
 	case run.Outcome == paired.Missing && former.has(at):
 		run.Outcome = paired.Removed
-	case answered && run.Outcome != paired.Missing, former.has(at), s.existing(at) != nil:
+	case former.has(at), s.existing(at) != nil, answered && run.Outcome != paired.Missing && methodPath.MatchString(q.path):
 	default:
 		return false
 	}

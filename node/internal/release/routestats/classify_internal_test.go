@@ -134,3 +134,19 @@ func TestMiddlewareBehindACatchAllRefusesTheInnerRoute(t *testing.T) {
 		t.Errorf("the outcomes are %v, want a rejection", got)
 	}
 }
+
+func TestAnArbitraryPathNamesNoMethod(t *testing.T) {
+	t.Parallel()
+
+	for path, want := range map[string]bool{"/my-api/shop.v1.Cart/Add": true, "/items/7": false, "/%1b%0a/Add": false} {
+		var stats Stats
+
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, http.NoBody)
+		r.Header.Set("Connect-Protocol-Version", "1")
+		stats.Wrap(writes("application/json", "{}")).ServeHTTP(httptest.NewRecorder(), r)
+
+		if got := stats.perClass[paired.RPC] > 0; got != want {
+			t.Errorf("%s counts as a method: %v, want %v", path, got, want)
+		}
+	}
+}
