@@ -290,6 +290,10 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	}
 
 	if ro.Stage+1 < len(ro.Stages) && int(ro.Stages[ro.Stage+1]) > capacity(hosts(t, ro.To), auto.Replicas) {
+		if away := placement.Eligible(t, func(m *ownership.Member) bool { return m.Release == ro.To && m.Suspended }); len(away) > 0 {
+			return hold(Wait, "%s: node %s is not responding", stage, t.Members[away[0]].Name)
+		}
+
 		return Decision{} // the orchestrator must add a node first
 	}
 

@@ -254,3 +254,20 @@ func TestWaitingNodeShowsTheRehearsal(t *testing.T) {
 		t.Errorf("reason = %q", d.Hold.Reason)
 	}
 }
+
+func TestASuspendedNodeIsNoMissingReplica(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(3).join("2")
+	first := w.Table.Members[w.Self]
+	w.join("2").join("2").start("2").judge(1, rollout.Judgement{Verdict: gate.Pass})
+
+	for fenced, want := range map[bool]string{false: "wait", true: "ready"} {
+		first.Suspended, first.Fenced = true, fenced
+		w.Table.Members[first.Node] = first
+
+		if got := w.decision(); got != want {
+			t.Errorf("with fenced %v, the decision is %q, want %q", fenced, got, want)
+		}
+	}
+}
