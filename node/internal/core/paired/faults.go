@@ -2,7 +2,6 @@ package paired
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/internal/text/phrase"
@@ -71,7 +70,7 @@ func (c *Comparison) newFault(e *entry) Finding {
 	return Finding{}
 }
 
-// mayHavePanicked reports whether an entry point has panicked on the old release, or may have done so without being counted.
+// mayHavePanicked reports whether an entry point has panicked on the old release, or may have done so before it had a name.
 func (c *Comparison) mayHavePanicked(e *entry) bool {
 	if e.class == Handler || !e.added() {
 		return e.oldFaults.Panics > 0
@@ -79,5 +78,5 @@ func (c *Comparison) mayHavePanicked(e *entry) bool {
 
 	unnamed := c.entries[Route.Name(Unnamed)]
 
-	return (unnamed != nil && unnamed.oldFaults.Panics > 0) || (e.class != Route && slices.ContainsFunc(c.sorted, (*entry).coarse))
+	return unnamed != nil && unnamed.oldFaults.Panics > 0
 }

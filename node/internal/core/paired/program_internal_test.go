@@ -126,9 +126,8 @@ func TestPanicsOfAnEntryPointThatTheOldReleaseDidNotCount(t *testing.T) {
 		old  Runs
 		want Status
 	}{
-		"it is new":              {Runs{Shards: served, Clients: served}, Proven},
-		"it had no name":         {Runs{Shards: served, Clients: served, Faults: panics}, None},
-		"Segue 0.5.0 ignored it": {Runs{Shards: served}, None},
+		"it is new":      {Runs{Shards: served, Clients: served}, Proven},
+		"it had no name": {Runs{Shards: served, Clients: served, Faults: panics}, None},
 	} {
 		var c Comparison
 

@@ -52,7 +52,7 @@ func (b *Backend) explainWait(ro *admin.RolloutSummary) {
 	}
 
 	if j := b.Gates.Judgement(); ro.Phase == admin.Baking && j.Revision == ro.Revision && j.Holds {
-		ro.Message = cmp.Or(ro.Message, "an entry point is suspect, which extends the bake by up to two minutes")
+		ro.Message = cmp.Or(ro.Message, "the gates await more data, which extends the bake by up to two minutes")
 	}
 
 	ro.Message = cmp.Or(b.awaited(ro), ro.Message)

@@ -14,7 +14,6 @@ type formerRelease struct {
 	entries  map[entryPoint]bool
 	patterns patterns
 	files    Files
-	hasRPC   bool
 }
 
 func (f *formerRelease) has(at entryPoint) bool { return f != nil && f.entries[at] }
@@ -27,7 +26,6 @@ func (s *Stats) Replace(names []string, files Files) {
 	for _, name := range names {
 		class, own := paired.ParseName(name)
 		f.entries[entryPoint{class, own}] = true
-		f.hasRPC = f.hasRPC || class == paired.RPC
 
 		if class == paired.Route && own != paired.Unnamed {
 			f.patterns[own] = parsePattern(own)
@@ -54,8 +52,6 @@ func (s *Stats) attribute(q *request, r *response, run Run) {
 		s.count(entryPoint{paired.Probe, r.pattern}, q.client, run)
 	case q.rpc == noRPC, !s.countMethod(q, r, run, former):
 		s.countRoute(q, r.pattern, run, former)
-	case former != nil && !former.hasRPC && former.route(q).text != "": // Segue 0.5.0 knows only the route
-		s.countRoute(q, r.pattern, classifyHTTP(q, r), former)
 	}
 }
 
