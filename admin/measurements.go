@@ -7,7 +7,8 @@ type Measurements struct {
 	EntryPoints []EntryPoint `json:"entry_points,omitempty"`
 	// Coverage says how many entry points were judged, as in "2 of 4 handlers, 3 of 8 routes".
 	Coverage string `json:"coverage,omitempty"`
-	// Routes lists up to 512 HTTP routes of the service, if the rollout has an errors or latency gate.
+	// Routes lists up to 512 HTTP routes of the service, if the rollout has an errors or latency gate. Their counts include
+	// the RPCs and probes that they serve.
 	Routes []RouteComparison `json:"routes,omitempty"`
 	// NotJudged lists up to 512 entry points that ran too rarely for the errors and latency gates to judge them.
 	NotJudged []string `json:"not_judged,omitempty"`

@@ -138,3 +138,42 @@ func TestTimeOnTheLinkIsNotTheReleases(t *testing.T) {
 		}, upload(time.Millisecond))
 	}
 }
+
+// RPC methods and probes are entry points of their own, and programs written for Segue 0.5.0 still find them under their routes.
+func TestRoutesIncludeTheirRPCsAndProbes(t *testing.T) {
+	t.Parallel()
+
+	const pattern = "/shop.Cart/"
+
+	service := route(pattern, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		io.WriteString(w, "{}")
+	})
+
+	simulate(t, func(s *site) {
+		s.start(newRelease, service)
+
+		ro := s.judge(50, func() {
+			for client := range clients {
+				_, err := s.old[0].Request(s.t.Context(), http.MethodPost, target(s.old[0], fmt.Sprint(pattern, "Method", client%2)), "{}",
+					"X-Forwarded-For", addressOf(client), "Connect-Protocol-Version", "1")
+				fleettest.Must(s.t, err)
+			}
+
+			_, err := s.old[0].Request(s.t.Context(), http.MethodGet, target(s.old[0], pattern), "", "User-Agent", "kube-probe/1.33")
+			fleettest.Must(s.t, err)
+		})
+
+		var parts, former, next uint64
+
+		for _, e := range ro.Measurements.EntryPoints {
+			if strings.Contains(e.Name, pattern) {
+				parts, former, next = parts+1, former+e.Old.Requests, next+e.New.Requests
+			}
+		}
+
+		if got := s.statsOf(&ro, pattern); parts != 3 || next == 0 || got.Old.Requests != former || got.New.Requests != next {
+			s.t.Errorf("the route is %+v, want the sum of two methods and a probe: %+v", got, ro.Measurements.EntryPoints)
+		}
+	}, service)
+}

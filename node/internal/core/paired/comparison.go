@@ -55,7 +55,7 @@ func (c *Comparison) Baseline() Reading {
 	for name, e := range c.entries {
 		r[name] = Runs{
 			Shards: Shards(nil).Plus(e.byKey.baseline), Clients: Shards(nil).Plus(e.byClient.baseline),
-			Lasting: e.lasting, Faults: e.oldFaults,
+			Lasting: e.lasting, Route: e.route, Faults: e.oldFaults,
 		}
 	}
 

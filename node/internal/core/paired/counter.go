@@ -34,6 +34,7 @@ type Counter struct {
 	details            byShard[atomic.Pointer[details]]
 	clients            atomic.Pointer[[ClientGroups]tally] // nil for a handler
 	lasting            atomic.Bool
+	route              atomic.Pointer[string]
 	failure, rejection atomic.Pointer[string]
 	panics, hangs      atomic.Uint64
 	panicText          atomic.Pointer[string]
@@ -71,6 +72,13 @@ func (c *Counter) Request(group segue.ShardID, client uint64, o Outcome, text *s
 
 // Lasts notes that the entry point keeps connections open, which a rollout makes their clients open again.
 func (c *Counter) Lasts() { c.lasting.Store(true) }
+
+// ServedBy notes the pattern of the route that serves an RPC method. The first one is kept.
+func (c *Counter) ServedBy(route string) {
+	if c.route.Load() == nil {
+		c.route.Store(new(route))
+	}
+}
 
 func (c *Counter) count(shard segue.ShardID, o Outcome, text *string) {
 	switch {
@@ -128,6 +136,10 @@ func (c *Counter) Read() Runs {
 		Shards: s, Lasting: c.lasting.Load(), Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults(),
 	}
 
+	if route := c.route.Load(); route != nil {
+		r.Route = *route
+	}
+
 	if groups := c.clients.Load(); groups != nil {
 		r.Clients = make(Shards, ClientGroups)
 		for i := range groups {
@@ -146,7 +158,8 @@ func (c *Counter) Recent() Runs {
 	r := c.Read()
 
 	return Runs{
-		Shards: r.Shards.Since(c.previous.Shards), Clients: r.Clients.Since(c.previous.Clients), Lasting: r.Lasting, Faults: r.Faults,
+		Shards: r.Shards.Since(c.previous.Shards), Clients: r.Clients.Since(c.previous.Clients),
+		Lasting: r.Lasting, Route: r.Route, Faults: r.Faults,
 	}
 }
 

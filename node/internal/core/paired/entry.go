@@ -6,6 +6,7 @@ import "cmp"
 type entry struct {
 	name  string
 	class Class
+	route string // see [Counter.ServedBy]
 
 	byKey    series // by shard, or by group of paths or keys
 	byClient series // the same runs by group of clients; empty for a handler, and lacks the runs of Segue 0.5.0
@@ -35,6 +36,7 @@ func (e *entry) seed(history Runs) {
 	e.byClient.seed(history.Clients)
 	e.oldFaults = e.oldFaults.plus(history.Faults.since(e.oldFaults))
 	e.lasting = e.lasting || history.Lasting
+	e.route = cmp.Or(e.route, history.Route)
 }
 
 func (e *entry) advance(former, next Runs, settled bool) {
@@ -43,6 +45,7 @@ func (e *entry) advance(former, next Runs, settled bool) {
 	e.oldFaults, e.faults = e.oldFaults.plus(former.Faults), e.faults.plus(next.Faults)
 	e.failure, e.rejection = cmp.Or(next.Failure, e.failure), cmp.Or(next.Rejection, e.rejection)
 	e.lasting = e.lasting || former.Lasting || next.Lasting
+	e.route = cmp.Or(e.route, former.Route, next.Route)
 	e.control = e.control.plus(former.Shards.Total(), 1)
 
 	if settled && e.class != Handler {

@@ -1,7 +1,10 @@
 package paired
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +47,37 @@ func (c *Comparison) Summaries() []Summary {
 
 		list[i] = Summary{e.name, summarize(e.byKey.pooled, forms), summarize(e.seen(), forms), new(summarize(e.control, forms))}
 		list[i].New.Excused = uint64(e.byKey.total.count(excused))
+	}
+
+	return list
+}
+
+// Routes returns the requests of each HTTP route, including its RPCs and probes. They are named and sorted by pattern.
+func (c *Comparison) Routes() (list []Summary) {
+	type sum struct {
+		former, next Counts
+		unusual      selection
+	}
+
+	sums := map[string]sum{}
+
+	for _, e := range c.sorted {
+		if e.class == Handler || e.class == Live {
+			continue
+		}
+
+		_, pattern := ParseName(e.name)
+		if e.class == RPC {
+			pattern = cmp.Or(e.route, Unnamed)
+		}
+
+		s := sums[pattern]
+		sums[pattern] = sum{s.former.plus(e.byKey.pooled, 1), s.next.plus(e.seen(), 1), s.unusual | e.unusual()}
+	}
+
+	for _, pattern := range slices.Sorted(maps.Keys(sums)) {
+		s := sums[pattern]
+		list = append(list, Summary{Name: pattern, Old: summarize(s.former, s.unusual), New: summarize(s.next, s.unusual)})
 	}
 
 	return list

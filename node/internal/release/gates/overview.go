@@ -54,16 +54,15 @@ func (e *evaluation) overview() *overview {
 		return o
 	}
 
+	routes := e.pairing.comparison.Routes()
+	o.Routes = routes[:min(len(routes), maxListed)]
+
 	summaries := e.pairing.comparison.Summaries()
 	o.Coverage, o.Judged = paired.Coverage(summaries)
 
 	for i := range summaries {
 		s := summaries[i]
 		o.Entries = append(o.Entries, e.judgeEntry(&s))
-
-		if class, pattern := paired.ParseName(s.Name); class == paired.Route && len(o.Routes) < maxListed {
-			o.Routes = append(o.Routes, paired.Summary{Name: pattern, Old: s.Old, New: s.New})
-		}
 
 		if o.Entries[i].Status == admin.EntryNotJudged && len(o.Unjudged) < maxListed {
 			o.Unjudged = append(o.Unjudged, paired.Display(s.Name))

@@ -57,6 +57,7 @@ type packedRuns struct {
 	Faults    *paired.Faults `msgpack:"x,omitempty"` // nil from Segue 0.4.0
 	Clients   []byte         `msgpack:"c,omitempty"`
 	Lasting   bool           `msgpack:"l,omitempty"`
+	Route     string         `msgpack:"p,omitempty"`
 }
 
 // OpRuns is answered by [Evaluator.ServeRuns].
@@ -119,7 +120,7 @@ func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs
 
 		packed := pack(name, read(handlers[name]), q.Detailed)
 		r.Handlers = append(r.Handlers, packed)
-		size += len(name) + len(packed.Shards) + len(packed.Clients)
+		size += len(name) + len(packed.Route) + len(packed.Shards) + len(packed.Clients)
 		size += len(packed.Failure) + len(packed.Rejection) + len(packed.Faults.Panic)
 	}
 
@@ -133,7 +134,7 @@ func pack(name string, r paired.Runs, detailed bool) packedRuns {
 
 	return packedRuns{
 		Name: name, Shards: r.Shards.Pack(), Clients: r.Clients.Pack(),
-		Failure: r.Failure, Rejection: r.Rejection, Faults: &r.Faults, Lasting: r.Lasting,
+		Failure: r.Failure, Rejection: r.Rejection, Faults: &r.Faults, Lasting: r.Lasting, Route: r.Route,
 	}
 }
 
@@ -146,7 +147,7 @@ func (p *packedRuns) unpack(detailed bool) (paired.Runs, error) {
 	}
 
 	return paired.Runs{
-		Shards: shards, Clients: clients,
+		Shards: shards, Clients: clients, Route: p.Route,
 		Failure: p.Failure, Rejection: p.Rejection, Faults: *cmp.Or(p.Faults, &paired.Faults{}), Lasting: p.Lasting,
 	}, cmp.Or(badShards, badClients)
 }

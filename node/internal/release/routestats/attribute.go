@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
@@ -79,6 +80,10 @@ func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRele
 	}
 
 	s.count(at, q.client, run)
+
+	if r.pattern != "" {
+		s.counter(at).ServedBy(wire.Clip(r.pattern, maxText))
+	}
 
 	return true
 }
