@@ -45,6 +45,12 @@ func bootMachine(e *engine) (ip string) {
 		if e.t.Failed() {
 			out, _ := e.try(shell("journalctl --no-pager --lines 200 --unit 'donation@*'")...)
 			e.t.Log(out)
+
+			// A dump of goroutines may have displaced these lines. Each is logged alone, so that CI's summary shows it.
+			out, _ = e.try(shell("journalctl --no-pager --unit 'donation@*' | grep -E -B 1 'systemd.1.:|ERROR|panic:' | tail -n 30")...)
+			for line := range strings.SplitSeq(out, "\n") {
+				e.t.Log(line)
+			}
 		}
 	})
 
