@@ -66,6 +66,8 @@ func startEngine(t *testing.T) *engine {
 	daemon := fleettest.New(t).Start("dockerd", fleet.Command{Args: []string{
 		"dockerd", "--config-file", dir + "/daemon.json", "--data-root", dir + "/data", "--exec-root", dir + "/run",
 		"--pidfile", dir + "/pid", "--host", "unix://" + dir + "/docker.sock",
+		// In Docker's own cgroup, all containers together get the CPU share of one thread, and starve beside other suites.
+		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", "/",
 	}})
 
 	t.Cleanup(func() {

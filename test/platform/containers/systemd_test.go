@@ -39,6 +39,7 @@ func shell(script string) []string { return []string{"docker", "exec", "machine"
 func bootMachine(e *engine) (ip string) {
 	e.run("docker", "run", "--detach", "--tty", "--name", "machine", "--hostname", "machine", "--env", "container=docker",
 		"--cgroupns", "private", "--cap-add", "SYS_ADMIN", "--security-opt", "seccomp=unconfined", "--stop-signal", "SIGRTMIN+3",
+		"--cpu-shares", "4096", // it runs systemd, the journal and two nodes
 		"--tmpfs", "/run", "--tmpfs", "/run/lock", "--volume", e.root+":/src:ro", "debian-systemd", "sh", "-ec", boot)
 
 	e.t.Cleanup(func() {
