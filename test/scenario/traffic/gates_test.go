@@ -168,7 +168,9 @@ func TestRoutesIncludeTheirRPCsAndProbes(t *testing.T) {
 
 		for _, e := range ro.Measurements.EntryPoints {
 			if strings.Contains(e.Name, pattern) {
-				parts, former, next = parts+1, former+e.Old.Requests, next+e.New.Requests
+				parts++
+				former += e.Old.Requests
+				next += e.New.Requests
 			}
 		}
 
