@@ -76,7 +76,13 @@ build: ## compile and vet everything for this platform
 	for module in $(MODULES); do $(GO) -C $$module build ./...; done
 	[[ "$(MODULES)" != *test/platform/kubernetes* ]] || $(GO) -C test/platform/kubernetes vet -tags kubernetes .
 
-darwin: ## check that everything compiles for macOS
+darwin: ## check the types of everything for macOS
+	$(GO) test ./.ci/typecheck
+	$(GO) run ./.ci/typecheck darwin . $(PKG)
+	$(GO) run ./.ci/typecheck darwin test/external ./...
+
+.PHONY: darwin-vet
+darwin-vet: ## compile and vet everything for macOS
 	GOOS=darwin $(GO) vet -tags scenarios -gcflags='all=$(UNOPTIMIZED)' $(PKG)
 	GOOS=darwin $(EXTERNAL) vet -gcflags='all=$(UNOPTIMIZED)' ./...
 
