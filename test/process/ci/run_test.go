@@ -16,11 +16,12 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	const install = "apt-get install -y --no-install-recommends "
 
 	for section, want := range map[string][]string{
-		"lint":      {"make lint"},
-		"tests":     {"make test"},
-		"race":      {install + "gcc libc6-dev", "make race SEED=1 PKG=./test/search/swarm"},
-		"redis":     {install + "redis-server", "make redis"},
-		"container": {install + "docker-compose", "dockerd", "make container"},
+		"lint":       {"make lint"},
+		"tests":      {"make test"},
+		"race":       {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= PKG="},
+		"race-swarm": {install + "gcc libc6-dev", "make race SEED=1 PKG=./test/search/swarm MODULES="},
+		"redis":      {install + "redis-server", "make redis"},
+		"container":  {install + "docker-compose", "dockerd", "make container"},
 	} {
 		t.Run(section, func(t *testing.T) {
 			t.Parallel()
