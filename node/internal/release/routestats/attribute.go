@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
@@ -79,11 +78,8 @@ func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRele
 		return false
 	}
 
+	run.servedBy = r.pattern
 	s.count(at, q.client, run)
-
-	if r.pattern != "" {
-		s.counter(at).ServedBy(wire.Clip(r.pattern, maxText))
-	}
 
 	return true
 }

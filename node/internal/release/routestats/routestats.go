@@ -150,6 +150,8 @@ type Run struct {
 	Panicked bool
 	Took     time.Duration
 	Lasts    bool // see [paired.Counter.Lasts]
+
+	servedBy string // see [paired.Counter.ServedBy]
 }
 
 func (s *Stats) count(at entryPoint, client uint64, r Run) {
@@ -172,6 +174,10 @@ func (s *Stats) count(at entryPoint, client uint64, r Run) {
 
 	if r.Lasts {
 		counter.Lasts()
+	}
+
+	if r.servedBy != "" {
+		counter.ServedBy(wire.Clip(r.servedBy, maxText))
 	}
 }
 
