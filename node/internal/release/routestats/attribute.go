@@ -68,7 +68,7 @@ var methodPath = regexp.MustCompile(`^[\w./-]*/[A-Za-z_]\w*$`)
 // countMethod counts an RPC. The client chooses the path, so it reports false unless either release has such a method.
 func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRelease) bool {
 	at := entryPoint{paired.RPC, q.path}
-	answered := r.rpcStatus != "" || (r.status == http.StatusOK && strings.HasPrefix(r.mediaType, "application/"))
+	answered := r.rpcStatus != "" || strings.HasPrefix(r.mediaType, "application/") // Connect sends its errors as JSON
 
 	switch {
 	case run.Outcome == paired.Missing && former.has(at):

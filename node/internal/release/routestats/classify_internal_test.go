@@ -150,3 +150,32 @@ func TestAnArbitraryPathNamesNoMethod(t *testing.T) {
 		}
 	}
 }
+
+// A new node gets clients before it has learned the methods of the old release.
+func TestAConnectErrorCountsForItsMethod(t *testing.T) {
+	t.Parallel()
+
+	for _, tt := range []struct {
+		status    int
+		mediaType string
+		want      paired.Class
+	}{
+		{http.StatusInternalServerError, "application/json", paired.RPC},
+		{http.StatusUnauthorized, "application/json", paired.RPC},
+		{http.StatusNotFound, "application/json", paired.Route},
+		{http.StatusUnauthorized, "text/plain", paired.Route},
+	} {
+		var stats Stats
+
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/shop.v1.Cart/Add", http.NoBody)
+		r.Header.Set("Connect-Protocol-Version", "1")
+		stats.Wrap(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", tt.mediaType)
+			w.WriteHeader(tt.status)
+		})).ServeHTTP(httptest.NewRecorder(), r)
+
+		if len(stats.counters) != 1 || stats.perClass[tt.want] != 1 {
+			t.Errorf("status %d as %s is counted in %v, want only class %v", tt.status, tt.mediaType, stats.Counters(), tt.want)
+		}
+	}
+}
