@@ -45,7 +45,7 @@ func recordMemory(size int) []byte {
 		return make([]byte, 0, size) // unlike slices.Grow, make lets the scheduler preempt it while it zeroes a large buffer
 	}
 
-	if b := spare(&spareRecords[bits.Len(uint(size))]); cap(b) >= size {
+	if b := spare(recordPool(size)); cap(b) >= size {
 		return b
 	}
 
@@ -56,10 +56,14 @@ func recordMemory(size int) []byte {
 	return slices.Grow([]byte(nil), size)
 }
 
+// recordPool returns the pool for a size or capacity. A power of two shares its pool with the sizes below it, because
+// the allocator rounds those up to it.
+func recordPool(size int) *sync.Pool { return &spareRecords[bits.Len(uint(max(size-1, 0)))] }
+
 // FreeRecord recycles the buffer of a record that is no longer referenced.
 func FreeRecord(b []byte) {
 	if cap(b) > 0 && cap(b) <= maxSpareRecord {
-		keep(&spareRecords[bits.Len(uint(cap(b)))], b)
+		keep(recordPool(cap(b)), b)
 	}
 }
 
