@@ -23,6 +23,10 @@ const (
 	accessString access = iota + 1
 	accessInt64
 	accessUint64
+	accessUint32
+	accessUint8
+	accessBytes
+	accessByteArray
 	accessBool
 	accessFloat64
 	accessStruct
@@ -58,6 +62,14 @@ func accessOf(p *plan) access {
 		return accessInt64
 	case p.op == opUint && p.size == word:
 		return accessUint64
+	case p.op == opUint && p.size == word/2:
+		return accessUint32
+	case p.op == opUint && p.size == 1:
+		return accessUint8
+	case p.op == opBytes:
+		return accessBytes
+	case p.op == opByteArray:
+		return accessByteArray
 	case p.op == opBool:
 		return accessBool
 	case p.op == opFloat64:
@@ -108,6 +120,14 @@ func (e *encoder) direct(p *plan, at unsafe.Pointer, depth int) error {
 		return e.lib.EncodeInt(*(*int64)(at))
 	case accessUint64:
 		return e.lib.EncodeUint(*(*uint64)(at))
+	case accessUint32:
+		return e.lib.EncodeUint(uint64(*(*uint32)(at)))
+	case accessUint8:
+		return e.lib.EncodeUint(uint64(*(*uint8)(at)))
+	case accessBytes:
+		return e.binary(*(*[]byte)(at))
+	case accessByteArray:
+		return e.binary(unsafe.Slice((*byte)(at), p.size))
 	case accessBool:
 		return e.lib.EncodeBool(*(*bool)(at))
 	case accessFloat64:

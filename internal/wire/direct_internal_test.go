@@ -83,6 +83,7 @@ var directLeaves = []reflect.Type{
 	reflect.TypeFor[int8](), reflect.TypeFor[int32](), reflect.TypeFor[uint16](), reflect.TypeFor[bool](), reflect.TypeFor[float32](),
 	reflect.TypeFor[float64](), reflect.TypeFor[[]byte](), reflect.TypeFor[[3]byte](), reflect.TypeFor[time.Time](), reflect.TypeFor[struct{}](),
 	reflect.TypeFor[map[string]string](), reflect.TypeFor[map[string]int](), reflect.TypeFor[directCounts](), reflect.TypeFor[directOuter](),
+	reflect.TypeFor[uint8](), reflect.TypeFor[uint32](), reflect.TypeFor[[0]byte](),
 }
 
 func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
