@@ -63,11 +63,14 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 			return nil
 		}
 
-		return s.commitAll(func(tx *bbolt.Tx) error { return write(tx, batches) })
+		values := getValueBuffer(entrySize(batches))
+		defer values.free()
+
+		return s.commitAll(func(tx *bbolt.Tx) error { return write(tx, batches, values) })
 	})
 }
 
-func write(tx *bbolt.Tx, batches []store.Batch) error {
+func write(tx *bbolt.Tx, batches []store.Batch, values *valueBuffer) error {
 	tokens, records := tx.Bucket([]byte(bucketTokens)), tx.Bucket([]byte(bucketRecords))
 
 	raised, err := fence(tokens, batches)
@@ -83,7 +86,7 @@ func write(tx *bbolt.Tx, batches []store.Batch) error {
 
 	for _, b := range batches {
 		for _, op := range b.Ops {
-			if err := apply(records, b.Shard, op); err != nil {
+			if err := apply(records, b.Shard, op, values); err != nil {
 				return err
 			}
 		}
@@ -119,10 +122,12 @@ func fence(tokens *bbolt.Bucket, batches []store.Batch) (map[segue.ShardID]segue
 	return store.Fence(batches, stored)
 }
 
-func apply(records *bbolt.Bucket, shard segue.ShardID, op store.Op) error {
+func apply(records *bbolt.Bucket, shard segue.ShardID, op store.Op, values *valueBuffer) error {
 	switch op.Kind {
 	case store.OpPut:
-		return put(records, storedKey(shard, op.Key), op.Value)
+		key := storedKey(shard, op.Key)
+
+		return records.Put(key, values.seal(key, op.Value))
 	case store.OpDelete:
 		return records.Delete(storedKey(shard, op.Key))
 	case store.OpDeleteRange:
