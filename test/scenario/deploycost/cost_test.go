@@ -4,7 +4,7 @@ package deploycost_test
 
 import (
 	"fmt"
-	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,8 +21,9 @@ import (
 
 const (
 	carts     = 600
-	cartBytes = 4 << 10 // large enough that envelopes do not count
+	cartBytes = 8 << 10 // large enough that envelopes do not count
 	shards    = 9
+	maxSyncs  = 12 // for each shard, on all nodes together; how many writes share a sync depends on their timing
 )
 
 var encodes, sentBytes, conversions, decodes atomic.Int64
@@ -62,7 +63,11 @@ func countSends(handoff.Session, []segue.ShardID) func(handoff.Role, handoff.Pro
 	}
 }
 
-func startThree[P any](c *seguetest.Cluster, release string, state *schema.Kind[cart[P]]) (nodes []*seguetest.Node) {
+func startThree[P any](
+	t *testing.T, c *seguetest.Cluster, release string, level node.Durability, state *schema.Kind[cart[P]],
+) (nodes []*seguetest.Node) {
+	t.Helper()
+
 	kind := node.NewKind(state, node.Mirrors(1), node.On("fill", func(_ *node.Turn, s *cart[P], _ fill) (struct{}, error) {
 		s.Text = strings.Repeat("x", cartBytes)
 
@@ -70,9 +75,13 @@ func startThree[P any](c *seguetest.Cluster, release string, state *schema.Kind[
 	}))
 
 	for range 3 {
-		nodes = append(nodes, c.Start(node.Config{
-			Release: release, Kinds: []node.Kind{kind}, Shards: shards, Trace: handoff.Trace{Session: countSends},
-		}))
+		cfg := node.Config{Release: release, Kinds: []node.Kind{kind}, Shards: shards, Trace: handoff.Trace{Session: countSends}}
+		if level != node.DurabilityOff {
+			cfg.Durability, cfg.Store = level, newCountingStore()
+			cfg.DataDir = t.TempDir()
+		}
+
+		nodes = append(nodes, c.Start(cfg))
 	}
 
 	return nodes
@@ -93,11 +102,11 @@ func awaitMirrors(t *testing.T, c *seguetest.Cluster, release string) {
 	})
 }
 
-func prepare(t *testing.T) (*seguetest.Cluster, []*seguetest.Node) {
+func prepare(t *testing.T, level node.Durability) (*seguetest.Cluster, []*seguetest.Node) {
 	t.Helper()
 
 	c := seguetest.New(t)
-	old := startThree(c, "1.0.0", schema.MustDefine[cart[int64]]("cart", 1))
+	old := startThree(t, c, "1.0.0", level, schema.MustDefine[cart[int64]]("cart", 1))
 
 	for i := range carts {
 		if _, err := node.Call[struct{}](t.Context(), old[0].Node, fmt.Sprint("cart/", i), fill{}); err != nil {
@@ -112,49 +121,72 @@ func prepare(t *testing.T) (*seguetest.Cluster, []*seguetest.Node) {
 	}
 	step := schema.Lens(1, "A price becomes an amount.", schema.Convert("Price", up, func(a amount) (int64, error) { return a.Cents, nil }))
 
-	startThree(c, "2.0.0", schema.MustDefine[cart[amount]]("cart", 2, step, schema.Was[cart[int64]](1)))
+	startThree(t, c, "2.0.0", level, schema.MustDefine[cart[amount]]("cart", 2, step, schema.Was[cart[int64]](1)))
 	c.Advance(time.Minute) // until the checks of the new release and of the written states are over
 	awaitMirrors(t, c, "1.0.0")
 
 	return c, old
 }
 
-// Two new nodes need a copy of each cart, and only the first of them has to convert it.
+// A count is a total, and its permitted range for each cart or shard.
+type count struct {
+	name        string
+	total       *atomic.Int64
+	per         float64
+	least, most float64
+}
+
+// Two new nodes need a copy of each cart, and only the first of them has to convert it. Each stores its copy once, and
+// each of the two old nodes deletes its copy of a shard at once.
 func TestMirroredDeploy(t *testing.T) {
-	counts := []struct {
-		name       string
-		total      *atomic.Int64
-		unit, want float64
-	}{{"encodes", &encodes, 1, 2}, {"sends", &sentBytes, cartBytes, 2}, {"conversions", &conversions, 1, 1}, {"decodes", &decodes, 1, 2}}
+	transfers := []count{
+		{"encodes per cart", &encodes, carts, 2, 2},
+		{"sends per cart", &sentBytes, carts * cartBytes, 2, 2},
+		{"conversions per cart", &conversions, carts, 1, 1},
+		{"decodes per cart", &decodes, carts, 2, 2},
+	}
+	stores := []count{
+		{"writes per cart", &writtenBytes, carts * cartBytes, 2, 2},
+		{"deletions per shard", &deletions, shards, 2, 2},
+		{"syncs per shard", &syncs, shards, 0, maxSyncs},
+	}
 
-	for _, how := range []string{"rollout", "sigterm"} {
-		t.Run(how, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, old := prepare(t)
-
-				for _, count := range counts {
-					count.total.Store(0)
-				}
-
-				if how == "rollout" {
-					c.Rollout("2.0.0")
-				}
-
-				if err := c.Stop(old...); err != nil {
-					t.Fatal(err)
-				}
-
-				awaitMirrors(t, c, "2.0.0")
-
-				for _, count := range counts {
-					got := float64(count.total.Load()) / count.unit / carts
-					t.Logf("%.2f %s per cart", got, count.name)
-
-					if math.Abs(got-count.want) > 0.1 { // the tolerance is less than one shard's share
-						t.Errorf("want %v %s", count.want, count.name)
-					}
-				}
+	for level, counts := range map[node.Durability][]count{node.DurabilityOff: transfers, node.DurabilityAsync: slices.Concat(transfers, stores)} {
+		for _, how := range []string{"rollout", "sigterm"} {
+			t.Run(fmt.Sprint(level, "/", how), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { countDeploy(t, level, how, counts) })
 			})
-		})
+		}
+	}
+}
+
+func countDeploy(t *testing.T, level node.Durability, how string, counts []count) {
+	t.Helper()
+
+	const tolerance = 0.1 // less than one shard's share
+
+	c, old := prepare(t, level)
+
+	for _, count := range counts {
+		count.total.Store(0)
+	}
+
+	if how == "rollout" {
+		c.Rollout("2.0.0")
+	}
+
+	if err := c.Stop(old...); err != nil {
+		t.Fatal(err)
+	}
+
+	awaitMirrors(t, c, "2.0.0")
+
+	for _, count := range counts {
+		got := float64(count.total.Load()) / count.per
+		t.Logf("%.2f %s", got, count.name)
+
+		if got < count.least-tolerance || got > count.most+tolerance {
+			t.Errorf("want %v to %v %s", count.least, count.most, count.name)
+		}
 	}
 }
