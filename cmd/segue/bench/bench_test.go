@@ -87,7 +87,8 @@ func TestRun(t *testing.T) {
 			"handoff.target_killed.served.p50", "handoff.transformed.wall", "handoff.transformed.with_first_calls",
 			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls", "handoff.transformed.wall.to_baseline",
 			"handoff.transformed.paced.client.p99.to_before", "handoff.transformed.paced.sigterm.wall")},
-		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many"), "mirror.writes.rate")},
+		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many", "mirror.async.single", "mirror.async.many"),
+			"mirror.writes.rate", "mirror.async.rate")},
 	} {
 		t.Run(string(c.verb), func(t *testing.T) {
 			t.Parallel()

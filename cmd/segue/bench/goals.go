@@ -73,6 +73,8 @@ func goals() []Goal {
 		{Figure: "mirror.writes.rate", What: "Mirrored writes, many clients"},
 		{Figure: "mirror.writes.rate.to_redis", What: "Mirrored writes: rate, of Redis's with a replica and WAIT 1", AtLeast: 1},
 		{Figure: "mirror.writes.single.p50", What: "Mirrored write by one client: median latency"},
+		{Figure: "mirror.async.rate", What: "Mirrored async writes, many clients"},
+		{Figure: "mirror.async.rate.to_redis", What: "Mirrored async writes: rate, of Redis's with appendfsync everysec"},
 		{Figure: "capacity.restart.to_linear", What: "Restart time per process, against a tenth of the processes", AtMost: 1},
 		{Figure: "capacity.rollout", What: "Rollout of all processes"},
 		{Figure: "capacity.memory.to_limit", What: "Peak resident memory of a node, against its budget", AtMost: 1},

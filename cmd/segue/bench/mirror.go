@@ -5,45 +5,76 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strconv"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/node"
 )
 
-// mirror measures writes over the network that are acknowledged once a second node has them,
-// and those of Redis with a replica.
+// A protection is a durability level of mirrored writes, and the counterpart in Redis.
+type protection struct {
+	name       string // in the names of figures
+	durability node.Durability
+	redis      []string
+}
+
+// mirror measures writes over the network that are acknowledged once a second node has them, and those of Redis with
+// a replica: first in memory, and then with disks that lag by up to a second.
 func (b *bench) mirror(ctx context.Context) error {
 	return b.watched(ctx, "mirror", func(ctx context.Context) error {
-		value := make([]byte, b.Size)
-		rand.Read(value)
-
-		b.note("  an owner and its mirror")
-
-		own, err := b.mirroredWrites(ctx, value)
-		if err != nil || !slices.Contains(b.Peers, Redis) {
+		if err := b.compareMirrored(ctx, protection{name: "writes", durability: node.DurabilityOff}); err != nil {
 			return err
 		}
 
-		b.note("  Redis with a replica and WAIT 1")
-
-		redis, err := b.replicatedWrites(ctx, value)
-		if err == nil {
-			b.compareWrites("mirror.writes", "redis", own, redis)
-		}
-
-		return err
+		return b.compareMirrored(ctx, protection{
+			name: "async", durability: node.DurabilityAsync, redis: []string{"--appendonly", "yes", "--appendfsync", "everysec"},
+		})
 	})
 }
 
+func (b *bench) compareMirrored(ctx context.Context, with protection) error {
+	value := make([]byte, b.Size)
+	rand.Read(value)
+
+	b.note("  an owner and its mirror, with durability %s", with.durability)
+
+	var own writeRate
+
+	err := b.withDataDir(func(dir string) (err error) {
+		own, err = b.mirroredWrites(ctx, with, dir, value)
+
+		return err
+	})
+	if err != nil || !slices.Contains(b.Peers, Redis) {
+		return err
+	}
+
+	b.note("  Redis with a replica and WAIT 1")
+
+	redis, err := b.replicatedWrites(ctx, with, value)
+	if err == nil {
+		b.compareWrites("mirror."+with.name, "redis", own, redis)
+	}
+
+	return err
+}
+
 // mirroredWrites starts an owner and its mirror, and writes through a node in this program.
-func (b *bench) mirroredWrites(ctx context.Context, value []byte) (w writeRate, err error) {
+func (b *bench) mirroredWrites(ctx context.Context, with protection, dir string, value []byte) (w writeRate, err error) {
 	err = b.inGroup(ctx, func(ctx context.Context, g *group) error {
 		g.workload = mirroredCarts
 
-		for _, expect := range [...]int{1, 0} {
-			p, err := g.start(ctx, oldRelease, expect, "--balance-after", "24h") // the first node keeps all shards
+		for i, expect := range [...]int{1, 0} {
+			flags := []string{"--balance-after", "24h"} // the first node keeps all shards
+			if with.durability != node.DurabilityOff {
+				flags = append(flags, "--durability", string(with.durability), "--data-dir", filepath.Join(dir, strconv.Itoa(i)))
+			}
+
+			p, err := g.start(ctx, oldRelease, expect, flags...)
 			if err == nil {
 				err = g.ready(ctx, p)
 			}
@@ -54,7 +85,7 @@ func (b *bench) mirroredWrites(ctx context.Context, value []byte) (w writeRate, 
 		}
 
 		return b.withGuestWriter(ctx, g.all[0], value, func(ctx context.Context, write writer) (err error) {
-			w, err = b.whileMirrored(ctx, g.all[0], write)
+			w, err = b.whileMirrored(ctx, "mirror."+with.name, g.all[0], write)
 
 			return err
 		})
@@ -65,7 +96,7 @@ func (b *bench) mirroredWrites(ctx context.Context, value []byte) (w writeRate, 
 
 // whileMirrored creates the processes, waits for their mirrors and measures. It fails if a
 // mirror is missing afterwards.
-func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w writeRate, err error) {
+func (b *bench) whileMirrored(ctx context.Context, name string, p *process, write writer) (w writeRate, err error) {
 	c, err := admin.NewClient(admin.ClientConfig{Addr: p.addrs.Admin})
 	if err != nil {
 		return w, err
@@ -81,7 +112,7 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 		return w, err
 	}
 
-	w, err = b.writes(ctx, "mirror.writes", write)
+	w, err = b.writes(ctx, name, write)
 	if err != nil {
 		return w, err
 	}
@@ -120,9 +151,9 @@ func allMirrored(ctx context.Context, c *admin.Client, kind string, processes in
 }
 
 // replicatedWrites starts a Redis primary and its replica. Each client has its own connection.
-func (b *bench) replicatedWrites(ctx context.Context, value []byte) (w writeRate, err error) {
+func (b *bench) replicatedWrites(ctx context.Context, with protection, value []byte) (w writeRate, err error) {
 	err = fleet.Supervise(ctx, b.dir, func(ctx context.Context, g *fleet.Group) error {
-		p, err := b.startRedis(ctx, g)
+		p, err := b.startRedis(ctx, g, with.redis...)
 		if err == nil {
 			err = p.replicate(ctx)
 		}
@@ -136,7 +167,7 @@ func (b *bench) replicatedWrites(ctx context.Context, value []byte) (w writeRate
 			return err
 		}
 
-		w, err = b.writes(ctx, "redis.writes", func(_ context.Context, client, key int) error {
+		w, err = b.writes(ctx, "redis."+with.name, func(_ context.Context, client, key int) error {
 			return conns[client].setReplicated(redisKey(key), value)
 		})
 

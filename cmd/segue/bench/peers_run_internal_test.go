@@ -14,7 +14,7 @@ func TestReplicatedWrites(t *testing.T) {
 	c.Duration = MinDuration
 	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir()}
 
-	if w, err := b.replicatedWrites(t.Context(), []byte("value")); err != nil || w.writes < uint64(c.Remote) {
+	if w, err := b.replicatedWrites(t.Context(), protection{name: "writes"}, []byte("value")); err != nil || w.writes < uint64(c.Remote) {
 		t.Errorf("replicatedWrites = %+v, %v, want a write by each client", w, err)
 	}
 }

@@ -120,7 +120,7 @@ func (p *redisPair) firstCalls(ctx context.Context, callers, keys, size int) (ti
 }
 
 // startRedis starts both servers. Persistence and compression are off, because they would slow Redis down.
-func (b *bench) startRedis(ctx context.Context, g *fleet.Group) (*redisPair, error) {
+func (b *bench) startRedis(ctx context.Context, g *fleet.Group, options ...string) (*redisPair, error) {
 	var conns [2]*redisConn
 
 	for i := range conns {
@@ -129,7 +129,7 @@ func (b *bench) startRedis(ctx context.Context, g *fleet.Group) (*redisPair, err
 			return nil, fmt.Errorf("make a directory: %w", err)
 		}
 
-		conns[i], err = startRedisServer(ctx, g, dir, "--appendonly", "no")
+		conns[i], err = startRedisServer(ctx, g, dir, options...)
 		if err != nil {
 			return nil, err
 		}
