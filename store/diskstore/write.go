@@ -63,14 +63,11 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 			return nil
 		}
 
-		values := getValueBuffer(entrySize(batches))
-		defer values.free()
-
-		return s.commitAll(func(tx *bbolt.Tx) error { return write(tx, batches, values) })
+		return s.commitAll(func(tx *bbolt.Tx) error { return write(tx, batches) })
 	})
 }
 
-func write(tx *bbolt.Tx, batches []store.Batch, values *valueBuffer) error {
+func write(tx *bbolt.Tx, batches []store.Batch) error {
 	tokens, records := tx.Bucket([]byte(bucketTokens)), tx.Bucket([]byte(bucketRecords))
 
 	raised, err := fence(tokens, batches)
@@ -86,7 +83,7 @@ func write(tx *bbolt.Tx, batches []store.Batch, values *valueBuffer) error {
 
 	for _, b := range batches {
 		for _, op := range b.Ops {
-			if err := apply(records, b.Shard, op, values); err != nil {
+			if err := apply(records, b.Shard, op); err != nil {
 				return err
 			}
 		}
@@ -122,12 +119,10 @@ func fence(tokens *bbolt.Bucket, batches []store.Batch) (map[segue.ShardID]segue
 	return store.Fence(batches, stored)
 }
 
-func apply(records *bbolt.Bucket, shard segue.ShardID, op store.Op, values *valueBuffer) error {
+func apply(records *bbolt.Bucket, shard segue.ShardID, op store.Op) error {
 	switch op.Kind {
 	case store.OpPut:
-		key := storedKey(shard, op.Key)
-
-		return records.Put(key, values.seal(key, op.Value))
+		return put(records, storedKey(shard, op.Key), op.Value)
 	case store.OpDelete:
 		return records.Delete(storedKey(shard, op.Key))
 	case store.OpDeleteRange:
