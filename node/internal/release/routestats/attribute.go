@@ -70,10 +70,13 @@ func (s *Stats) countMethod(q *request, r *response, run Run, former *formerRele
 	at := entryPoint{paired.RPC, q.path}
 	answered := r.rpcStatus != "" || strings.HasPrefix(r.mediaType, "application/") // Connect sends its errors as JSON
 
+	// Middleware may reject a request for any path before it is routed.
+	exists := answered && run.Outcome != paired.Missing && run.Outcome != paired.Rejected
+
 	switch {
 	case run.Outcome == paired.Missing && former.has(at):
 		run.Outcome = paired.Removed
-	case former.has(at), s.existing(at) != nil, answered && run.Outcome != paired.Missing && methodPath.MatchString(q.path):
+	case former.has(at), s.existing(at) != nil, exists && methodPath.MatchString(q.path):
 	default:
 		return false
 	}

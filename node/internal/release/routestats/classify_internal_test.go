@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -161,9 +162,9 @@ func TestAConnectErrorCountsForItsMethod(t *testing.T) {
 		want      paired.Class
 	}{
 		{http.StatusInternalServerError, "application/json", paired.RPC},
-		{http.StatusUnauthorized, "application/json", paired.RPC},
+		{http.StatusUnauthorized, "application/json", paired.Route},
 		{http.StatusNotFound, "application/json", paired.Route},
-		{http.StatusUnauthorized, "text/plain", paired.Route},
+		{http.StatusInternalServerError, "text/plain", paired.Route},
 	} {
 		var stats Stats
 
@@ -177,5 +178,33 @@ func TestAConnectErrorCountsForItsMethod(t *testing.T) {
 		if len(stats.counters) != 1 || stats.perClass[tt.want] != 1 {
 			t.Errorf("status %d as %s is counted in %v, want only class %v", tt.status, tt.mediaType, stats.Counters(), tt.want)
 		}
+	}
+}
+
+func TestRejectionsDoNotUseUpTheNamesOfMethods(t *testing.T) {
+	t.Parallel()
+
+	const ok, unauthenticated, method = "0", "16", "/shop.Cart/Add"
+
+	var stats Stats
+
+	call := func(path, status string) {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, http.NoBody)
+		r.Header.Set("Content-Type", "application/grpc")
+		stats.Wrap(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Grpc-Status", status)
+			w.WriteHeader(http.StatusOK)
+		})).ServeHTTP(httptest.NewRecorder(), r)
+	}
+
+	for i := range maxRoutes {
+		call(method+strconv.Itoa(i), unauthenticated)
+	}
+
+	call(method, ok)
+	call(method, unauthenticated)
+
+	if c := stats.existing(entryPoint{paired.RPC, method}); c == nil || c.Read().Clients.Total()[paired.Rejected] != 1 {
+		t.Errorf("%s lacks its rejection, and %d methods have names", method, stats.perClass[paired.RPC])
 	}
 }
