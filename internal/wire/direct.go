@@ -127,7 +127,7 @@ func (e *encoder) direct(p *plan, at unsafe.Pointer, depth int) error {
 	case accessBytes:
 		return e.binary(*(*[]byte)(at))
 	case accessByteArray:
-		return e.binary(unsafe.Slice((*byte)(at), p.size))
+		return e.binary(unsafe.Slice((*byte)(at), p.size)) //nolint:gosec // the size comes from the array's type
 	case accessBool:
 		return e.lib.EncodeBool(*(*bool)(at))
 	case accessFloat64:

@@ -151,7 +151,12 @@ func TestMirroredDeploy(t *testing.T) {
 		{"syncs per shard", &syncs, shards, 0, maxSyncs},
 	}
 
-	for level, counts := range map[node.Durability][]count{node.DurabilityOff: transfers, node.DurabilityAsync: slices.Concat(transfers, stores)} {
+	for _, level := range []node.Durability{node.DurabilityOff, node.DurabilityAsync} {
+		counts := transfers
+		if level != node.DurabilityOff {
+			counts = slices.Concat(transfers, stores)
+		}
+
 		for _, how := range []string{"rollout", "sigterm"} {
 			t.Run(fmt.Sprint(level, "/", how), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { countDeploy(t, level, how, counts) })
