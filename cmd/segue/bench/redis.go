@@ -119,7 +119,7 @@ func (p *redisPair) firstCalls(ctx context.Context, callers, keys, size int) (ti
 	return time.Since(began), err
 }
 
-// startRedis starts both servers. Persistence and compression are off, because they would slow Redis down.
+// startRedis starts both servers. Compression is off, and so is persistence unless options turn it on: both slow Redis down.
 func (b *bench) startRedis(ctx context.Context, g *fleet.Group, options ...string) (*redisPair, error) {
 	var conns [2]*redisConn
 
