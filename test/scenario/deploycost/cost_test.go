@@ -21,7 +21,7 @@ import (
 
 const (
 	carts     = 600
-	cartBytes = 8 << 10 // large enough that envelopes do not count
+	cartBytes = 4 << 10 // large enough that envelopes do not count
 	shards    = 9
 	maxSyncs  = 12 // for each shard, on all nodes together; how many writes share a sync depends on their timing
 )
