@@ -87,9 +87,9 @@ func StampEntry(entry []byte, made time.Time) { record.StampEntry(entry, made) }
 
 // A Journal writes to the store of a node.
 type Journal interface {
-	// Submit queues writes, which must take effect atomically and after all earlier ones. If urgent is set, an
-	// effect such as a reply waits for these writes or for earlier ones. The lock of the shard is held: Submit
-	// must not block or keep the slice. The outcome is reported to [Driver.Persisted].
+	// Submit queues writes, which must take effect atomically and after all earlier ones to their home shard. If
+	// urgent is set, an effect such as a reply waits for these writes or for earlier ones. The lock of the shard is
+	// held: Submit must not block or keep the slice. The outcome is reported to [Driver.Persisted].
 	Submit(writes []Write, urgent bool)
 	// Permit returns an error if this node's state must not move to a peer. The session's shards are then held,
 	// unless the error matches [segue.ErrRetry]. It may block.

@@ -96,7 +96,7 @@ const (
 	waitShard        // the outputs of the whole shard
 )
 
-// A Write is one change to the store. Writes take effect in order, and those of one event
+// A Write is one change to the store. A shard's writes take effect in order, and those of one event
 // atomically.
 type Write struct {
 	Op    WriteOp

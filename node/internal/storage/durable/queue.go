@@ -15,6 +15,7 @@ type queue struct {
 	size      int                   // sum of their weights
 	snapshots map[segue.Address]int // index of a snapshot without chunks
 	coverages map[segue.ShardID]int // index of a shard's coverage
+	postponed []job                 // see [queue.postpone]
 }
 
 // removalBytes is about how much memory a transaction needs to delete a process.
@@ -24,7 +25,11 @@ const removalBytes = 256
 // clears all shards at once, which would take too much memory in one transaction.
 func (j *job) weight() int { return len(j.Data) + int(j.Removes)*removalBytes }
 
+func (q *queue) empty() bool { return len(q.jobs) == 0 && len(q.postponed) == 0 }
+
 func (q *queue) add(j *job) {
+	q.resume(func(p *job) bool { return !j.hasShard() || p.Home == j.Home })
+
 	// Below the limit j joins the next group, and so is stored atomically with all jobs before it.
 	if j.Op == handoff.WriteSnapshot && q.size < maxGroupBytes {
 		q.replace(j)
@@ -102,5 +107,5 @@ func (q *queue) take(group []job) []job {
 	clear(q.snapshots)
 	clear(q.coverages)
 
-	return group
+	return q.takePostponed(group)
 }

@@ -63,16 +63,19 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 				t.Errorf("%s: the first group was queued at %d, want 1", name, group[0].queued)
 			}
 
-			var seqs []uint64
-			for i := range group {
-				seqs = append(seqs, group[i].Seq)
-			}
-
-			got = append(got, seqs)
+			got = append(got, seqsOf(group))
 		}
 
 		if diff := cmp.Diff(test.want, got); diff != "" || q.size != 0 {
 			t.Errorf("%s: %d bytes remain; groups (-want +got):\n%s", name, q.size, diff)
 		}
 	}
+}
+
+func seqsOf(group []job) (seqs []uint64) {
+	for i := range group {
+		seqs = append(seqs, group[i].Seq)
+	}
+
+	return seqs
 }

@@ -72,6 +72,11 @@ func (r *Reserve) require(divisor int64) error {
 	return nil
 }
 
+// short reports whether the space was low enough for a warning when it was last measured.
+func (r *Reserve) short() bool { return r.Volume != nil && isShort(r.Volume.Space()) }
+
+func isShort(s diskstore.Space) bool { return s.Available < warnAtReserves*s.Reserve }
+
 // Warning measures the space and describes a shortage, or returns "". Call it every second, from one goroutine.
 func (r *Reserve) Warning(ctx context.Context, _ time.Duration) string {
 	if r.Volume == nil {
@@ -79,7 +84,7 @@ func (r *Reserve) Warning(ctx context.Context, _ time.Duration) string {
 	}
 
 	space := r.Volume.MeasureSpace()
-	if space.Available >= warnAtReserves*space.Reserve {
+	if !isShort(space) {
 		r.warned = false
 
 		return ""

@@ -145,14 +145,19 @@ func (w *Writer) shared() bool { return w.Policy.Storage == ownership.StorageSha
 
 // Submit implements [handoff.Journal].
 func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
-	now := w.Lifecycle.Clock()
+	now, postpone := w.Lifecycle.Clock(), w.mayPostpone(writes)
 
 	w.mu.Lock()
 	notify := len(w.queue.jobs) == 0 || (urgent && !w.urgent)
 	w.urgent = w.urgent || urgent
 
 	for i := range writes {
-		w.queue.add(&job{Write: writes[i], token: w.tokenOf(&writes[i]), queued: now, last: i == len(writes)-1})
+		j := job{Write: writes[i], token: w.tokenOf(&writes[i]), queued: now, last: i == len(writes)-1}
+		if postpone {
+			w.queue.postpone(&j)
+		} else {
+			w.queue.add(&j)
+		}
 	}
 	w.mu.Unlock()
 
@@ -319,6 +324,8 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 		}
 	}
 
+	w.queue.resume(func(*job) bool { return stopping })
+
 	for _, j := range w.compacted { // skip compactions that a later snapshot or delete has made obsolete
 		if w.chains[j.Process] == j.chain {
 			group = append(group, j)
@@ -327,7 +334,7 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 
 	group, w.compacted = w.queue.take(group), nil
 
-	w.urgent = len(w.queue.jobs) > 0
+	w.urgent = !w.queue.empty()
 	if w.urgent {
 		wake.Signal(w.wake)
 	}

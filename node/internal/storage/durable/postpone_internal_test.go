@@ -1,0 +1,55 @@
+package durable
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+)
+
+func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
+	deletion := func(id segue.ShardID) job {
+		return job{Write: handoff.Write{Op: handoff.WriteClear, Shard: id, Home: id}}
+	}
+	write := func(id, home segue.ShardID, size int) job {
+		return job{Write: handoff.Write{Op: handoff.WriteUpdate, Shard: id, Home: home, Data: make([]byte, size)}}
+	}
+
+	for name, test := range map[string]struct {
+		jobs []job
+		want [][]uint64 // positions in jobs, by group
+	}{
+		"other shard":         {[]job{deletion(1), deletion(2), write(3, 3, 1)}, [][]uint64{{2, 0}, {1}}},
+		"same shard":          {[]job{deletion(1), deletion(2), write(2, 2, 1)}, [][]uint64{{1, 2, 0}}},
+		"quarantined process": {[]job{deletion(1), deletion(2), write(9, 2, 1)}, [][]uint64{{1, 2, 0}}},
+		"flush":               {[]job{deletion(1), deletion(2), {flushed: make(chan struct{})}}, [][]uint64{{0, 1, 2}}},
+		"earlier write":       {[]job{write(2, 2, maxGroupBytes), write(1, 1, 1), deletion(1)}, [][]uint64{{0}, {1, 2}}},
+		"backlog":             {[]job{deletion(1), write(2, 2, maxGroupBytes), write(2, 2, 1)}, [][]uint64{{1, 0}, {2}}},
+	} {
+		var (
+			q   queue
+			got [][]uint64
+		)
+
+		for i := range test.jobs {
+			j := &test.jobs[i]
+			j.Seq, j.last = uint64(i), true
+
+			if j.Op == handoff.WriteClear {
+				q.postpone(j)
+			} else {
+				q.add(j)
+			}
+		}
+
+		for group := q.take(nil); len(group) > 0; group = q.take(nil) {
+			got = append(got, seqsOf(group))
+		}
+
+		if diff := cmp.Diff(test.want, got); diff != "" || q.size != 0 {
+			t.Errorf("%s: %d bytes remain; groups (-want +got):\n%s", name, q.size, diff)
+		}
+	}
+}
