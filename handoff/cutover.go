@@ -32,7 +32,7 @@ func (x *session) follow(ctx context.Context) {
 	stalls := time.NewTicker(stallInterval)
 	defer stalls.Stop()
 
-	group := time.NewTicker(groupInterval)
+	group := time.NewTicker(groupInterval(x.d.cfg.SessionTimeout))
 	defer group.Stop()
 
 	var soak <-chan time.Time
@@ -194,6 +194,8 @@ func (x *session) reportBlocked() {
 
 // hurry turns pacing off, because a deadline is near.
 func (x *session) hurry() {
+	x.releaseGroup()
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 

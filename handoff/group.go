@@ -9,9 +9,13 @@ import (
 // Every node applies each Raft entry, and a mirrored shard needs five to move. A paced session finishes its shards
 // one by one, so it defers their proposals and releases them in groups, which share those entries.
 
-// groupInterval is the longest time for which a finished shard waits for others. Larger groups make a former mirror
-// delete so many stored shards at once that its other writes exceed their bound.
-const groupInterval = 500 * time.Millisecond
+const maxGroupInterval = 2 * time.Second
+
+// groupInterval returns the longest time for which a finished shard waits for others. A session stops pacing if no shard
+// moves for half of its timeout, so the interval stays below that.
+func groupInterval(sessionTimeout time.Duration) time.Duration {
+	return min(maxGroupInterval, max(sessionTimeout/4, time.Millisecond))
+}
 
 // joinGroup defers the proposal of the current shard, if it has a mirror both before and after the session. A first
 // pairing is therefore never delayed. The caller holds the shard's lock.
