@@ -40,6 +40,16 @@ func Grow(b []byte, n int) []byte {
 	return Append(make([]byte, 0, len(b)+max(n, len(b)/4)), b)
 }
 
+// shift copies n bytes from one offset in b to another. The ranges may overlap.
+func shift(b []byte, to, from, n int) {
+	for ; to > from && n > copyStep; n -= copyStep { // backwards, so that no step overwrites the source of a later one
+		copy(b[to+n-copyStep:], b[from+n-copyStep:from+n])
+		runtime.Gosched()
+	}
+
+	Append(b[:to], b[from:from+n])
+}
+
 // Concat returns the parts joined in new memory.
 func Concat(parts ...[]byte) []byte {
 	size := 0

@@ -15,6 +15,8 @@ type sorter struct {
 // span is one entry of a map in the output: its key ends at mid.
 type span struct{ start, mid, end int }
 
+func (e span) size() int { return e.end - e.start }
+
 // begin opens a map and returns the mark to pass to end.
 func (s *sorter) begin() (mark int) { return len(s.spans) }
 
@@ -45,14 +47,32 @@ func (s *sorter) end(out []byte, mark int) (distinct bool) {
 	base, end := entries[0].start, entries[len(entries)-1].end
 	slices.SortFunc(entries, compare)
 
-	s.sorted = Grow(s.sorted[:0], end-base)
+	// The largest entry moves in place, because it may be a whole state.
+	largest := entries[0]
 
-	for i, e := range entries {
-		distinct = distinct && (i == 0 || compare(entries[i-1], e) != 0)
-		s.sorted = Append(s.sorted, out[e.start:e.end])
+	for i, e := range entries[1:] {
+		distinct = distinct && compare(entries[i], e) != 0
+		if e.size() > largest.size() {
+			largest = e
+		}
 	}
 
-	Append(out[:base], s.sorted) // overwrites the unsorted entries in out, so the result is not needed
+	s.sorted = Grow(s.sorted[:0], end-base-largest.size())
+	before := 0 // bytes that precede the largest entry
+
+	for _, e := range entries {
+		if e == largest {
+			before = len(s.sorted)
+		} else {
+			s.sorted = Append(s.sorted, out[e.start:e.end])
+		}
+	}
+
+	shift(out, base+before, largest.start, largest.size())
+
+	// These overwrite the unsorted entries in out, so their results are not needed.
+	Append(out[:base], s.sorted[:before])
+	Append(out[:base+before+largest.size()], s.sorted[before:])
 
 	return distinct
 }
