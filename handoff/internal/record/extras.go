@@ -53,9 +53,7 @@ func DecodeExtras(b []byte) (Extras, error) {
 // EncodeSnapshot returns a snapshot in the store's format. Unlike [EncodeEntry], it takes a record that is not
 // encoded yet, and a reply table that already is.
 func EncodeSnapshot(r *Record, replies []byte) ([]byte, error) {
-	size := len(r.State) + len(r.Piece) + len(r.Residue) + recordHead
-
-	entry, err := wire.AppendState(beginEntry(size, r.Ver, 0, 0, replies), r)
+	entry, err := wire.AppendState(beginEntry(r.expectedSize(), r.Ver, 0, 0, replies), r)
 	if err != nil {
 		return nil, fmt.Errorf("encode record: %w", err)
 	}

@@ -41,16 +41,15 @@ func FreePiece(b []byte) {
 // recordMemory returns an empty buffer with room for size bytes. Its capacity is at most twice that, since a
 // mirror may keep the buffer for a long time.
 func recordMemory(size int) []byte {
-	if size > maxSpareRecord {
-		return make([]byte, 0, size) // unlike slices.Grow, make lets the scheduler preempt it while it zeroes a large buffer
+	if size <= maxSpareRecord {
+		if b := spare(recordPool(size)); cap(b) >= size {
+			return b
+		}
 	}
 
-	if b := spare(recordPool(size)); cap(b) >= size {
-		return b
-	}
-
+	// Unlike slices.Grow, make lets the scheduler preempt it while it zeroes a large buffer.
 	if size > MaxSpare {
-		return make([]byte, 0, size+size/32) // the next version may be a little larger
+		return make([]byte, 0, size+size/32) // the record or its next version may be a little larger
 	}
 
 	return slices.Grow([]byte(nil), size)

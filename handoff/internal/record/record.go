@@ -98,6 +98,16 @@ func HasMessages(r *Record) bool {
 // recordHead is the usual size of a record without its state, in bytes.
 const recordHead = 256
 
+// expectedSize estimates the bytes of the encoded record.
+func (r *Record) expectedSize() int {
+	size := len(r.State) + len(r.Piece) + len(r.Residue) + recordHead
+	for _, entry := range r.Ext {
+		size += len(entry)
+	}
+
+	return size
+}
+
 // Seal encodes a record with the given reply table, whose times become ages relative to now. It overwrites
 // r.Table, reusing its memory.
 func (r *Record) Seal(table []Entry, now int64) (Sealed, error) {
@@ -129,7 +139,7 @@ func (r *Record) SealUnhashed(table []Entry, now int64) (Sealed, error) {
 
 	r.Table = appendAged(r.Table, table, now)
 
-	b, err := wire.AppendState(recordMemory(len(r.State)+len(r.Piece)+len(r.Residue)+recordHead), r)
+	b, err := wire.AppendState(recordMemory(r.expectedSize()), r)
 	if err != nil {
 		return Sealed{}, fmt.Errorf("encode record: %w", err)
 	}

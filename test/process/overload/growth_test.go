@@ -70,6 +70,18 @@ func (w *world) awaitJournalMirror() (place admin.Place) {
 	return place
 }
 
+// allocated returns the bytes that a node has allocated since it started.
+func (w *world) allocated(n *fleet.Node) (bytes float64) {
+	r, err := fleet.Get(w.t.Context(), w.client, "http://"+n.Addrs.Ops+"/metrics")
+	fleettest.Must(w.t, err)
+
+	_, value, _ := strings.Cut(string(r.Body), "\ngo_memstats_alloc_bytes_total ")
+	_, err = fmt.Sscan(value, &bytes)
+	fleettest.Must(w.t, err)
+
+	return bytes
+}
+
 func TestOversizedProcessIsInheritedMovedAndRepaired(t *testing.T) {
 	t.Parallel()
 
@@ -117,5 +129,24 @@ func TestOversizedProcessIsSavedAndDeleted(t *testing.T) {
 
 	if got := w.extendJournal(0, extension{Entries: 1}); got != 1 {
 		t.Errorf("the new journal has %d entries, want 1", got)
+	}
+}
+
+// A node admits a backup if three copies of the state fit. Garbage counts too, because a busy node collects it late.
+func TestBackupOfAContainerMakesThreeCopies(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(t, 1)
+	size := w.growUntilRefused(true) << 10
+	before := w.allocated(w.nodes[0])
+
+	_, err := w.nodes[0].Admin.Backup(t.Context(), io.Discard, nil)
+	fleettest.Must(t, err)
+
+	copies := (w.allocated(w.nodes[0]) - before) / float64(size)
+	t.Logf("the backup allocated %.1f times the journal's size", copies)
+
+	if copies >= 4 {
+		t.Error("want at most three whole copies")
 	}
 }

@@ -73,6 +73,24 @@ func (o *Offers) Add(self segue.NodeID, value []byte) *Ref {
 	return &Ref{Node: self, ID: id, Size: len(value)}
 }
 
+// Take ends an offer and returns its value, without a copy. It reports false unless ref names an open offer of the node self.
+func (o *Offers) Take(self segue.NodeID, ref *Ref) ([]byte, bool) {
+	if ref == nil || ref.Node != self {
+		return nil, false
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	x, ok := o.open[ref.ID]
+	if ok {
+		x.expiry.Stop()
+		delete(o.open, ref.ID)
+	}
+
+	return x.value, ok
+}
+
 // Serve answers a request.
 func (o *Offers) Serve(r *Request) (*Chunk, error) {
 	o.mu.Lock()

@@ -40,7 +40,14 @@ func pack(r *handoff.Record, chunks [][]byte) error {
 		}
 	}
 
-	return setEntry(r, extChunks, chunks)
+	const header = 8 // more than the encoder reserves for the length of a list or a chunk
+
+	size := header
+	for _, c := range chunks {
+		size += header + len(c)
+	}
+
+	return appendEntry(make([]byte, 0, size), r, extChunks, chunks) // a growing buffer leaves garbage
 }
 
 func packTimers(r *handoff.Record) error {
@@ -66,8 +73,11 @@ func (k *Kind) checkPackedTimers(r *handoff.Record) error {
 	return err
 }
 
-func setEntry[T any](r *handoff.Record, name string, v T) error {
-	b, err := wire.AppendState(nil, v)
+func setEntry[T any](r *handoff.Record, name string, v T) error { return appendEntry(nil, r, name, v) }
+
+// appendEntry is [setEntry] with an empty buffer for the encoding.
+func appendEntry[T any](buffer []byte, r *handoff.Record, name string, v T) error {
+	b, err := wire.AppendState(buffer, v)
 	if err != nil {
 		return fmt.Errorf("encode entry %q: %w", name, err)
 	}

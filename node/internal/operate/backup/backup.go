@@ -260,7 +260,7 @@ func (r *run) write(addr segue.Address, reply *operator.BackupReply) error {
 		}
 
 		p.Condition = a.Saved.Condition
-		p.Record, err = peer.Fetch(ctx, r.svc.Peers, a.Saved.Record, a.Saved.Offer)
+		p.Record, err = r.fetch(ctx, a.Saved)
 		if err == nil && a.Outbox {
 			p.Record, err = r.svc.Images.EditOutbox(p.Record, r.undelivered)
 		}
@@ -275,6 +275,15 @@ func (r *run) write(addr segue.Address, reply *operator.BackupReply) error {
 	defer func() { <-r.writing }()
 
 	return r.out.Add(p)
+}
+
+// fetch returns a saved record. It does not copy one of this node, whose memory was admitted only for the encoding.
+func (r *run) fetch(ctx context.Context, saved operator.Saved) ([]byte, error) {
+	if record, own := r.svc.Operator.Offers.Take(r.svc.Cluster.ID(), saved.Offer); own {
+		return record, nil
+	}
+
+	return peer.Fetch(ctx, r.svc.Peers, saved.Record, saved.Offer)
 }
 
 // undelivered removes the messages that their receivers already have.
