@@ -15,6 +15,9 @@ import (
 
 var writtenBytes, deletions, syncs atomic.Int64
 
+// deletionTime is how long a store takes for each operation that deletes carts, in nanoseconds.
+var deletionTime atomic.Int64
+
 // A countingStore is one node's disk. It counts the written bytes, the commits, and the operations that delete carts.
 type countingStore struct{ store.Store }
 
@@ -49,6 +52,7 @@ func (s countingStore) count(ctx context.Context, shard segue.ShardID, op store.
 		return string(r.Key) == string(op.Key) || (string(r.Key) > string(op.Key) && string(r.Key) < string(op.End))
 	}) {
 		deletions.Add(1)
+		time.Sleep(time.Duration(deletionTime.Load()))
 	}
 
 	return err
