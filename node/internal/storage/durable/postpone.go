@@ -9,10 +9,9 @@ import (
 // A node may give up most of its shards at once. If writes waited behind those deletions, they would exceed the lag
 // that async durability permits, and their owners would drop this node as a mirror.
 
-// mayPostpone reports whether a submission only deletes a copy that this node has given up. If the disk is nearly
-// full, later writes may need that space, so the deletion keeps its place.
+// mayPostpone reports whether a submission only deletes a copy that this node has given up.
 func (w *Writer) mayPostpone(writes []handoff.Write) bool {
-	return len(writes) == 1 && writes[0].Op == handoff.WriteClear && writes[0].Proof.Valid() && !w.shared() && !w.Reserve.short()
+	return len(writes) == 1 && writes[0].Op == handoff.WriteClear && writes[0].Proof.Valid() && !w.shared()
 }
 
 // postpone queues a job that the jobs of other home shards may overtake. A flush does not overtake it.

@@ -7,6 +7,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
+	"github.com/segue-cluster/segue/store/diskstore"
 )
 
 func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
@@ -51,5 +54,34 @@ func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
 		if diff := cmp.Diff(test.want, got); diff != "" || q.size != 0 {
 			t.Errorf("%s: %d bytes remain; groups (-want +got):\n%s", name, q.size, diff)
 		}
+	}
+}
+
+type fixedVolume diskstore.Space
+
+func (v *fixedVolume) Space() diskstore.Space { return diskstore.Space(*v) }
+
+func (v *fixedVolume) MeasureSpace() diskstore.Space { return v.Space() }
+
+func TestNoWriteOvertakesADeletionOnceSpaceIsLow(t *testing.T) {
+	volume := &fixedVolume{Available: 300 << 20, Reserve: 128 << 20}
+	w := NewWriter(Config{
+		Reserve:   &Reserve{Volume: volume},
+		Policy:    &Policy{},
+		Lifecycle: &lifecycle.State{Clock: func() int64 { return 1 }},
+	})
+	proof := disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: true}})
+
+	for id := range segue.ShardID(3) {
+		w.Submit([]handoff.Write{{Op: handoff.WriteClear, Shard: id, Home: id, Proof: proof, Seq: uint64(id)}}, true)
+	}
+
+	volume.Available = 1 << 20
+
+	w.Submit([]handoff.Write{{Op: handoff.WriteUpdate, Shard: 3, Home: 3, Seq: 3}}, true)
+
+	group, _ := w.take(nil, false)
+	if diff := cmp.Diff([]uint64{0, 1, 2, 3}, seqsOf(group)); diff != "" {
+		t.Errorf("group (-want +got):\n%s", diff)
 	}
 }

@@ -145,11 +145,14 @@ func (w *Writer) shared() bool { return w.Policy.Storage == ownership.StorageSha
 
 // Submit implements [handoff.Journal].
 func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
-	now, postpone := w.Lifecycle.Clock(), w.mayPostpone(writes)
+	now := w.Lifecycle.Clock()
+	postpone, short := w.mayPostpone(writes), w.Reserve.short()
 
 	w.mu.Lock()
 	notify := len(w.queue.jobs) == 0 || (urgent && !w.urgent)
 	w.urgent = w.urgent || urgent
+
+	w.queue.resume(func(*job) bool { return short }) // the writes may need the space that the deletions free
 
 	for i := range writes {
 		j := job{Write: writes[i], token: w.tokenOf(&writes[i]), queued: now, last: i == len(writes)-1}
