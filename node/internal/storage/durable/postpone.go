@@ -32,6 +32,8 @@ func (q *queue) resume(selects func(*job) bool) {
 	}
 }
 
+func (q *queue) resumeAll() { q.resume(func(*job) bool { return true }) }
+
 // takePostponed appends the oldest postponed job to group, unless its shard still has earlier jobs in the queue.
 func (q *queue) takePostponed(group []job) []job {
 	if len(q.postponed) == 0 || slices.ContainsFunc(q.jobs, func(j job) bool { return j.Home == q.postponed[0].Home }) {

@@ -146,13 +146,15 @@ func (w *Writer) shared() bool { return w.Policy.Storage == ownership.StorageSha
 // Submit implements [handoff.Journal].
 func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	now := w.Lifecycle.Clock()
-	postpone, short := w.mayPostpone(writes), w.Reserve.short()
+	postpone := w.mayPostpone(writes)
 
 	w.mu.Lock()
 	notify := len(w.queue.jobs) == 0 || (urgent && !w.urgent)
 	w.urgent = w.urgent || urgent
 
-	w.queue.resume(func(*job) bool { return short }) // the writes may need the space that the deletions free
+	if len(w.queue.postponed) > 0 && w.Reserve.short() {
+		w.queue.resumeAll() // the writes may need the space that the deletions free
+	}
 
 	for i := range writes {
 		j := job{Write: writes[i], token: w.tokenOf(&writes[i]), queued: now, last: i == len(writes)-1}
@@ -327,7 +329,9 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 		}
 	}
 
-	w.queue.resume(func(*job) bool { return stopping })
+	if stopping {
+		w.queue.resumeAll()
+	}
 
 	for _, j := range w.compacted { // skip compactions that a later snapshot or delete has made obsolete
 		if w.chains[j.Process] == j.chain {
