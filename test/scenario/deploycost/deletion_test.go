@@ -57,7 +57,7 @@ func startClients(t *testing.T, via *seguetest.Node) (stop func()) {
 
 	for i := range 3 * shards {
 		clients.Go(func() {
-			for ; !stopped.Load(); time.Sleep(100 * time.Millisecond) {
+			for ; !stopped.Load(); time.Sleep(100 * time.Millisecond) { // paces the client, in virtual time
 				if _, err := node.Call[struct{}](t.Context(), via.Node, fmt.Sprint("cart/", i), fill{}); err != nil {
 					t.Error(err)
 

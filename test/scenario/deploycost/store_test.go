@@ -52,7 +52,7 @@ func (s countingStore) count(ctx context.Context, shard segue.ShardID, op store.
 		return string(r.Key) == string(op.Key) || (string(r.Key) > string(op.Key) && string(r.Key) < string(op.End))
 	}) {
 		deletions.Add(1)
-		time.Sleep(time.Duration(deletionTime.Load()))
+		time.Sleep(time.Duration(deletionTime.Load())) // models a slow disk, in virtual time
 	}
 
 	return err
