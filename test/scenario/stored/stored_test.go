@@ -40,6 +40,8 @@ var formats = []format{
 	majorFile("major-store.zip", node.Config{Durability: node.DurabilitySync}),
 	majorFile("major-checkpoint.zip", node.Config{Checkpoint: true}),
 	majorFile("major-backup.segue", node.Config{}),
+	mirroredFile("mirrored-checkpoint.zip", node.DurabilityOff),
+	mirroredFile("mirrored-store.zip", node.DurabilityAsync),
 }
 
 func TestReleasedFilesOpen(t *testing.T) {
