@@ -55,7 +55,7 @@ func TestProgram(t *testing.T) {
 		p := &Program{
 			root: system("0::/\n", map[string]string{"memory.max": "1000", "memory.current": "600"}),
 			read: func() heap { return h }, collect: func() { h.live, h.cycles = h.objects, h.cycles+1 },
-			resize: func(uint64) error { return nil },
+			resize: func(Usage) error { return nil },
 		}
 		expect := func(when string, want Usage) {
 			t.Helper()

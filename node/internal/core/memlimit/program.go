@@ -12,7 +12,7 @@ import (
 
 const (
 	sampleEvery = time.Millisecond // minimum time between readings of the runtime's metrics
-	cgroupEvery = 5 * time.Second
+	cgroupEvery = time.Second
 	// The cgroup is read early once the program has grown by this fraction of its limit, which may have been lowered.
 	cgroupStep = 32
 	// After a forced collection, the next waits this many times its duration, and at
@@ -61,7 +61,7 @@ type Program struct {
 	root    fs.FS
 	read    func() heap
 	collect func()
-	resize  func(container uint64) error // adjusts the runtime's limit
+	resize  func(outside Usage) error // adjusts the runtime's limit
 
 	wanted atomic.Bool // Collect has been called since the last forced collection
 
@@ -78,7 +78,7 @@ type Program struct {
 
 // NewProgram returns a meter that has taken its first reading.
 func NewProgram() *Program {
-	p := &Program{root: os.DirFS("/"), read: readHeap, collect: runtime.GC, resize: runtimeLimit.derive}
+	p := &Program{root: os.DirFS("/"), read: runtimeLimit.readHeap, collect: runtime.GC, resize: runtimeLimit.derive}
 	_ = p.Refresh() // [DeriveSoftLimit] reports the same error
 
 	return p
@@ -139,15 +139,16 @@ func (p *Program) readLimits() (err error) {
 		return nil // the previous reading stays
 	}
 
-	if group.Limit != p.outside.Limit { // only this goroutine changes p.outside
-		err = p.resize(group.Limit)
+	outside := Usage{Used: group.Used - min(group.Used, p.read().mapped), Limit: group.Limit}
+	if outside.Limit != p.outside.Limit || outside.steps() != p.outside.steps() { // only this goroutine changes p.outside
+		err = p.resize(outside)
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	p.sample()
-	p.outside = Usage{Used: group.Used - min(group.Used, p.heap.mapped), Limit: group.Limit}
+	p.outside = outside
 	p.nextMapped = p.heap.mapped + group.Limit/cgroupStep
 
 	return err

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"math"
 	"runtime/debug"
+	"strconv"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -42,7 +43,7 @@ func TestDeriveSoftLimit(t *testing.T) {
 				container = 0
 			}
 
-			err := new(softLimit).derive(container)
+			err := new(softLimit).derive(Usage{Limit: container})
 			if got := debug.SetMemoryLimit(-1); got != tt.want || (err != nil) != tt.fails {
 				t.Errorf("limit = %d, %v; want %d", got, err, tt.want)
 			}
@@ -79,5 +80,29 @@ func TestLimitFollowsTheContainer(t *testing.T) {
 		expect("removed", group("memory.max", "max"), 0)
 		debug.SetMemoryLimit(5e9)
 		expect("set by the program", group("memory.max", "20000000000"), 5e9)
+	})
+}
+
+func TestLimitLeavesRoomForOtherMemory(t *testing.T) {
+	const gib = 1 << 30
+
+	t.Setenv("GOMEMLIMIT", "")
+
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+
+	synctest.Test(t, func(t *testing.T) {
+		s := new(softLimit)
+		p := &Program{read: s.readHeap, collect: func() {}, resize: s.derive}
+
+		for _, step := range []struct{ used, runtime, reported int }{{325, 288, 640}, {485, 144, 640}, {700, 18, 640}, {0, 576, 576}} {
+			time.Sleep(cgroupEvery)
+
+			p.root = system("0::/\n", map[string]string{"memory.max": strconv.Itoa(640 * gib), "memory.current": strconv.Itoa(step.used * gib)})
+			err := p.Refresh()
+
+			if got, reported := int(debug.SetMemoryLimit(-1)/gib), int(p.Usage().Limit/gib); err != nil || got != step.runtime || reported != step.reported {
+				t.Errorf("the runtime's limit is %d GiB and the node's %d, %v; want %+v", got, reported, err, step)
+			}
+		}
 	})
 }
