@@ -83,15 +83,18 @@ func Ask[R any](ctx context.Context, n *Node, address, name string, message any)
 }
 
 func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h *kind.Handler, message any) (R, error) {
-	callers, deadline, err := n.process.Host.Inherit(ctx, addr)
+	parent, err := n.process.Host.Inherit(ctx, addr)
 	if err != nil {
 		return *new(R), err
 	}
 
-	if !deadline.IsZero() {
+	parent.Slot.Lend()
+	defer parent.Slot.Reclaim()
+
+	if !parent.Deadline.IsZero() {
 		var cancel context.CancelFunc
 
-		ctx, cancel = context.WithDeadline(ctx, deadline)
+		ctx, cancel = context.WithDeadline(ctx, parent.Deadline)
 		defer cancel()
 	}
 
@@ -103,10 +106,10 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 	}
 
 	q.Identify(once)
-	q.Callers = callers
+	q.Callers = parent.Callers
 	// Inline lets the handler run on this goroutine. That is ruled out if the caller is itself a handler, whose
 	// turn the called handler could otherwise block, or end with runtime.Goexit.
-	q.Inline = h.NonBlocking && callers == ""
+	q.Inline = h.NonBlocking && parent.Callers == ""
 	err = n.calls.Router.Call(ctx, q)
 	reply := q.Outcome.Reply.Body
 	n.calls.Router.Release(q)

@@ -151,24 +151,27 @@ func QueryWithCursor[S, M, R, E any](
 
 	topic, badStream := events.topic(n, key)
 	addr, h, badQuery := query.resolve(n, key)
-	callers, deadline, refused := n.process.Host.Inherit(ctx, addr)
+	parent, refused := n.process.Host.Inherit(ctx, addr)
 
 	err = cmp.Or(badStream, badQuery, refused)
 	if err != nil {
 		return reply, "", err
 	}
 
-	if !deadline.IsZero() {
+	parent.Slot.Lend()
+	defer parent.Slot.Reclaim()
+
+	if !parent.Deadline.IsZero() {
 		var cancel context.CancelFunc
 
-		ctx, cancel = context.WithDeadline(ctx, deadline)
+		ctx, cancel = context.WithDeadline(ctx, parent.Deadline)
 		defer cancel()
 	}
 
 	q := n.calls.Router.Acquire()
 	defer n.calls.Router.Release(q)
 
-	q.Callers = callers
+	q.Callers = parent.Callers
 
 	err = q.Encode(addr, h, message, reflect.TypeFor[R]())
 	if err != nil {

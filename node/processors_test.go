@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -163,6 +164,48 @@ func TestActivationsYield(t *testing.T) {
 
 		if most, done := third.most.Load(), third.done.Load(); most > 8 || done != reports {
 			t.Errorf("the third node ran %d hooks, up to %d at once, want %d and at most 8", done, most, reports)
+		}
+	})
+}
+
+// Turns that wait for nested calls of their own handler leave their slots to those calls, so no simulated time passes.
+func TestNestedCallsHoldNoSlot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type descend struct{ Depth int }
+
+		var (
+			n     *testcluster.Node
+			calls sync.WaitGroup
+		)
+
+		c := newFaultyNodes(t)
+		c.Host("a").RunQueue = func() runqueue.Reading { return runqueue.Reading{Procs: 1} }
+		n = c.Start(node.Config{Name: "a", Shards: 1, Kinds: []node.Kind{node.NewKind(schema.MustDefine[report]("report", 1),
+			node.On("descend", func(t *node.Turn, _ *report, m descend) (struct{}, error) {
+				if m.Depth == 0 {
+					return struct{}{}, nil
+				}
+
+				return node.Call[struct{}](t.Context(), n.Node, "report/below-"+t.Key(), descend{m.Depth - 1})
+			}))}})
+
+		mustCall[struct{}](t, n, "report/first", descend{})
+
+		began := time.Now()
+
+		for i := range reports {
+			calls.Go(func() {
+				if _, err := node.Call[struct{}](t.Context(), n.Node, fmt.Sprint("report/", i), descend{10}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+
+		calls.Wait()
+
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the calls waited %v for slots", took)
 		}
 	})
 }

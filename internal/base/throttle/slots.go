@@ -27,8 +27,9 @@ type Slots struct {
 	mu      sync.Mutex // guards the fields below
 	limit   int
 	waiting []Waiter
-	served  uint64 // waiters that were offered a slot
-	newest  int    // how many waiters are still to be taken from the back
+	ahead   []Waiter // served before waiting, in order of arrival
+	served  uint64   // waiters that were offered a slot
+	newest  int      // how many waiters are still to be taken from the back
 }
 
 // A Use is a reading of [Slots].
@@ -68,11 +69,16 @@ func (s *Slots) TryEnter() bool {
 }
 
 // Enter calls w when a slot is free: at once, or from a later call of another method.
-func (s *Slots) Enter(w Waiter) {
+func (s *Slots) Enter(w Waiter) { s.enqueue(&s.waiting, w) }
+
+// EnterAhead is like [Slots.Enter] for the continuation of work that has begun, which overtakes new work.
+func (s *Slots) EnterAhead(w Waiter) { s.enqueue(&s.ahead, w) }
+
+func (s *Slots) enqueue(queue *[]Waiter, w Waiter) {
 	s.mu.Lock()
-	s.waiting = append(s.waiting, w)
+	*queue = append(*queue, w)
 	s.free.Add(-1)
-	first := len(s.waiting) == 1
+	first := s.waiters() == 1
 	s.mu.Unlock()
 
 	if first {
@@ -95,7 +101,7 @@ func (s *Slots) Leave() {
 
 // Do runs work in a slot. It runs work without one if s is nil or closed, or once cancel is closed.
 func (s *Slots) Do(cancel <-chan struct{}, work func()) {
-	if s != nil && (s.TryEnter() || s.await(cancel)) {
+	if s != nil && (s.TryEnter() || s.await(s.Enter, cancel)) {
 		defer s.Leave()
 	}
 
@@ -103,12 +109,12 @@ func (s *Slots) Do(cancel <-chan struct{}, work func()) {
 }
 
 // await blocks until the caller has a slot, and reports false if it gave up.
-func (s *Slots) await(cancel <-chan struct{}) bool {
+func (s *Slots) await(enter func(Waiter), cancel <-chan struct{}) bool {
 	var decided atomic.Bool
 
 	offered := make(chan struct{})
 
-	s.Enter(func() bool {
+	enter(func() bool {
 		defer close(offered)
 
 		return !decided.Swap(true)
@@ -136,8 +142,8 @@ func (s *Slots) SetLimit(limit int) {
 // Close drops the waiters, ends the waits of [Slots.Do] and lifts the limit. It may be called once.
 func (s *Slots) Close() {
 	s.mu.Lock()
-	s.free.Add(int64(len(s.waiting)))
-	s.waiting = nil
+	s.free.Add(int64(s.waiters()))
+	s.waiting, s.ahead = nil, nil
 	s.mu.Unlock()
 
 	s.SetLimit(math.MaxInt32)
@@ -149,7 +155,7 @@ func (s *Slots) Use() Use {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	u := Use{Limit: s.limit, Held: s.held(), Waiting: len(s.waiting), Served: s.served}
+	u := Use{Limit: s.limit, Held: s.held(), Waiting: s.waiters(), Served: s.served}
 
 	for spare := range s.spares.All() {
 		if spare.Load() && u.Held > 0 {
@@ -161,7 +167,9 @@ func (s *Slots) Use() Use {
 }
 
 // held counts the holders and the spares.
-func (s *Slots) held() int { return s.limit - int(s.free.Load()) - len(s.waiting) }
+func (s *Slots) held() int { return s.limit - int(s.free.Load()) - s.waiters() }
+
+func (s *Slots) waiters() int { return len(s.waiting) + len(s.ahead) }
 
 // serve offers the free slots to waiters.
 func (s *Slots) serve() {
@@ -193,14 +201,16 @@ func (s *Slots) next() (w Waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	last := len(s.waiting) - 1
-	if last < 0 || s.held() >= s.limit {
+	if s.waiters() == 0 || s.held() >= s.limit {
 		return nil
 	}
 
 	s.served++
 
-	switch {
+	switch last := len(s.waiting) - 1; {
+	case len(s.ahead) > 0:
+		w, s.ahead[0] = s.ahead[0], nil
+		s.ahead = s.ahead[1:]
 	case last == 0:
 		w = s.waiting[0]
 		s.waiting, s.newest = nil, 0

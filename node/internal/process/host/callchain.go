@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/throttle"
 )
 
 // A callScope is what the calls of a running handler or loader inherit.
@@ -17,6 +18,7 @@ type callScope struct {
 	addr     segue.Address
 	callers  string    // the chain of processes that wait for this handler, to detect call cycles
 	deadline time.Time // zero for none
+	slot     throttle.Loan
 	closed   atomic.Bool
 	replay   bool        // the handler runs on a copy, and must not call
 	called   atomic.Bool // the handler has attempted a call on a copy
@@ -30,12 +32,17 @@ func (h *Host) newScope(p *process, e *handoff.Effect) *callScope {
 		return s
 	}
 
-	s.callers = e.Request.Callers
+	s.callers, s.slot.Slots = e.Request.Callers, p.slot
 	if e.Expires != 0 {
 		s.deadline = time.Now().Add(time.Duration(e.Expires - h.now()))
 	}
 
 	return s
+}
+
+func (s *callScope) close() {
+	s.closed.Store(true)
+	s.slot.End()
 }
 
 func (s *callScope) context() context.Context {
@@ -65,30 +72,37 @@ func (t *Turn) close() {
 	t.returned, t.effect = true, nil
 
 	if x := t.extras; x != nil && x.scope != nil {
-		x.scope.closed.Store(true)
+		x.scope.close()
 	}
 }
 
-// Inherit returns the callers and the deadline of a call made with ctx, which are zero unless
-// ctx belongs to a running handler. It refuses a call to a process that waits for that handler,
+// A Parent describes the handler or loader that makes a call. It is zero for any other caller.
+type Parent struct {
+	Callers  string
+	Deadline time.Time
+	Slot     *throttle.Loan // to be lent for the duration of the call
+}
+
+// Inherit returns the parent of a call made with ctx. It refuses a call to a process that waits for that parent,
 // and any call of a handler on a [Copy].
-func (h *Host) Inherit(ctx context.Context, to segue.Address) (callers string, deadline time.Time, err error) {
+func (h *Host) Inherit(ctx context.Context, to segue.Address) (Parent, error) {
 	s, ok := ctx.Value(scopeKey{}).(*callScope)
 	if h.fromReplay(s) {
-		return "", time.Time{}, errReplayCall
+		return Parent{}, errReplayCall
 	}
 
 	if !ok || s.closed.Load() {
-		return "", time.Time{}, nil
+		return Parent{}, nil
 	}
 
-	callers = s.callers + chainLink(s.addr)
+	callers := s.callers + chainLink(s.addr)
 	if next := chainLink(to); strings.Contains(callers, next) {
 		path := strings.ReplaceAll(callers[1:]+next, "\n", " -> ")
-		err = fmt.Errorf("%w: %s; replace one call with Turn.Send", segue.ErrCallCycle, path)
+
+		return Parent{}, fmt.Errorf("%w: %s; replace one call with Turn.Send", segue.ErrCallCycle, path)
 	}
 
-	return callers, s.deadline, err
+	return Parent{Callers: callers, Deadline: s.deadline, Slot: &s.slot}, nil
 }
 
 func chainLink(addr segue.Address) string { return "\n" + strconv.Quote(addr.String()) }

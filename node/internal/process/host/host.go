@@ -263,6 +263,10 @@ func (h *Host) do(t *task) {
 			return
 		}
 
+		if p.slot != t.slot { // a needless write would take the cache line from other processors
+			p.slot = t.slot
+		}
+
 		if t.slot != nil {
 			defer t.slot.Leave()
 		}

@@ -63,7 +63,7 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 	}
 
 	scope := h.newScope(p, e)
-	defer scope.closed.Store(true)
+	defer scope.close()
 
 	ctx, cancel := context.WithDeadline(scope.context(), scope.deadline)
 	defer cancel()

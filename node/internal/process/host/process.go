@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/throttle"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
@@ -17,8 +18,9 @@ import (
 type process struct {
 	image.Content
 
-	kind *kind.Kind // nil if this release does not define it
-	in   *inbound   // received records and chunks that are not in the content yet
+	kind *kind.Kind      // nil if this release does not define it
+	in   *inbound        // received records and chunks that are not in the content yet
+	slot *throttle.Slots // in which its latest turn took a slot, if any
 
 	mu       sync.Mutex // guards the fields below: timers fire from outside
 	timers   map[string]*timer

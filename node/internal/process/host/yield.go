@@ -44,10 +44,15 @@ func (h *Host) takeProcessor(t *task) bool {
 		return true
 	}
 
+	enter := (*throttle.Slots).Enter
+	if e.Request.Callers != "" { // the turn that made the call has begun
+		enter = (*throttle.Slots).EnterAhead
+	}
+
 	awaited, proceed := h.driver.Yield(p.shard, p.Addr, e.Turn)
 	slots := c.slots(awaited)
 
-	slots.Enter(func() bool {
+	enter(slots, func() bool {
 		return proceed(func(e *handoff.Effect, v *handoff.View) {
 			next := h.turnTask(h.proc(e), e, v)
 			next.slot = slots

@@ -1,0 +1,71 @@
+package throttle
+
+import "sync"
+
+// A Loan lets other work use the slot of a holder that waits. Waits may overlap, and may outlast the holder. Its methods
+// may be called concurrently.
+type Loan struct {
+	// Slots is where the holder has its slot, or nil if it has none.
+	Slots *Slots
+
+	mu          sync.Mutex // guards the fields below
+	waits       int
+	lent, ended bool
+}
+
+// Lend frees the slot until the matching call of [Loan.Reclaim]. Both do nothing if l is nil.
+func (l *Loan) Lend() {
+	if l == nil || l.Slots == nil {
+		return
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.waits++
+
+	if !l.lent && !l.ended {
+		l.lent = true
+		l.Slots.Leave()
+	}
+}
+
+// Reclaim ends a wait. If that was the last, it blocks until the holder has a slot again, so that holders whose waits
+// end together do not all compute at once.
+func (l *Loan) Reclaim() {
+	if l == nil || l.Slots == nil {
+		return
+	}
+
+	l.mu.Lock()
+	l.waits--
+	due := l.due()
+	l.mu.Unlock()
+
+	if !due || (!l.Slots.TryEnter() && !l.Slots.await(l.Slots.EnterAhead, nil)) {
+		return
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.due() {
+		l.lent = false
+	} else {
+		l.Slots.Leave()
+	}
+}
+
+func (l *Loan) due() bool { return l.lent && l.waits == 0 }
+
+// End returns the slot to its holder at once, even beyond the limit. It must precede the holder's [Slots.Leave].
+func (l *Loan) End() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.lent && l.Slots.free.Add(-1) <= 0 {
+		l.Slots.serve()
+	}
+
+	l.lent, l.ended = false, true
+}

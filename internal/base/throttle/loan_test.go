@@ -1,0 +1,82 @@
+package throttle_test
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/segue-cluster/segue/internal/base/throttle"
+)
+
+func TestLentSlotIsReclaimedBeforeNewWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := throttle.NewSlots(1, func() {})
+		loan, started, resumed := throttle.Loan{Slots: s}, 0, make(chan struct{}, 1)
+
+		for range 3 {
+			s.Enter(func() bool {
+				started++
+
+				return true
+			})
+		}
+
+		loan.Lend()
+
+		go func() {
+			loan.Reclaim()
+
+			resumed <- struct{}{}
+		}()
+
+		synctest.Wait()
+
+		if started != 2 || len(resumed) != 0 {
+			t.Fatalf("%d have started and %d resumed, want the second to run while the first waits", started, len(resumed))
+		}
+
+		s.Leave()
+		<-resumed
+
+		if started != 2 {
+			t.Error("the third has started before the first resumed")
+		}
+	})
+}
+
+func TestOverlappingLoansLeakNoSlot(t *testing.T) {
+	t.Parallel()
+
+	var group sync.WaitGroup
+
+	s := throttle.NewSlots(2, func() {})
+
+	for i := range 2000 {
+		group.Go(func() {
+			s.Do(nil, func() {
+				loan := throttle.Loan{Slots: s}
+				defer loan.End()
+
+				call := func() {
+					loan.Lend()
+					defer loan.Reclaim()
+
+					s.Do(nil, func() {})
+				}
+
+				for range i % 4 { // these may outlast the holder
+					group.Go(call)
+				}
+
+				call()
+			})
+		})
+	}
+
+	group.Wait()
+
+	if u := s.Use(); u.Held != 0 || u.Waiting != 0 {
+		t.Errorf("Use() = %+v, want no holder and no waiter", u)
+	}
+}
