@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
@@ -55,7 +56,7 @@ func (c *descriptorCounter) list(dir string) *Descriptors {
 		return c.listed
 	}
 
-	cpu := cpuTime()
+	cpu := clock.CPUTime()
 
 	switch n, err := countEntries(dir); {
 	case err == nil:
@@ -67,7 +68,7 @@ func (c *descriptorCounter) list(dir string) *Descriptors {
 	}
 
 	// Both overestimate the cost: one includes waits for a processor, and the other the work of all threads.
-	c.until = began.Add(listingRest * min(time.Since(began), cpuTime()-cpu))
+	c.until = began.Add(listingRest * min(time.Since(began), clock.CPUTime()-cpu))
 
 	return c.listed
 }

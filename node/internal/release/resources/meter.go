@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 const (
@@ -55,7 +57,7 @@ func (m *Meter) Tick() {
 func (m *Meter) work() Work {
 	timers := float64(m.timers.Load())
 
-	return Work{CPU: (cpuTime() - m.collectionCPU).Seconds(), Calls: float64(m.Turns()+m.Requests()) - timers, Timers: timers}
+	return Work{CPU: (clock.CPUTime() - m.collectionCPU).Seconds(), Calls: float64(m.Turns()+m.Requests()) - timers, Timers: timers}
 }
 
 // Read returns the node's usage. If collect is set, it also starts a garbage collection for the next reading,
@@ -95,11 +97,11 @@ func (m *Meter) Read(collect bool) *Reading {
 }
 
 func (m *Meter) collect() {
-	before := cpuTime()
+	before := clock.CPUTime()
 
 	runtime.GC()
 
-	cost := cpuTime() - before
+	cost := clock.CPUTime() - before
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,14 +1,14 @@
 //go:build unix
 
-package resources
+package clock
 
 import (
 	"syscall"
 	"time"
 )
 
-// cpuTime returns the CPU time of this program. The runtime's own estimate includes waits for a processor.
-func cpuTime() time.Duration {
+// CPUTime returns the CPU time of this program. The runtime's own estimate includes waits for a processor.
+func CPUTime() time.Duration {
 	var u syscall.Rusage
 
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for invalid arguments
