@@ -95,6 +95,10 @@ func (n *Node) coreConfig() (*core.Config, error) {
 	governor := newGovernor(&n.cfg)
 	governor.Processors = memlimit.NewProcessors(runQueueOf(&n.cfg))
 
+	if n.cfg.NoCPUAdmission {
+		governor.Processors.MeasureOnly()
+	}
+
 	return &core.Config{
 		Name:           n.name,
 		Kinds:          kind.NewSet(definitions(n.cfg.Kinds)),

@@ -128,6 +128,9 @@ type Config struct {
 	// PackIdle encodes idle states even without memory pressure, which makes a node with many
 	// processes smaller and its moves faster. [KeepDecoded] describes what a handler can notice.
 	PackIdle bool
+	// NoCPUAdmission starts every turn at once, however long the queue for processors is. Handlers that
+	// compute can then cost the node its lease.
+	NoCPUAdmission bool
 	// Store holds durable state. The caller closes it after the node has stopped. Default: an
 	// embedded store in DataDir.
 	Store store.Store

@@ -47,7 +47,7 @@ func (c Config) inDevelopment() Config {
 		Takeover: mode.Takeover, NotifySocket: mode.Notify, CookieFile: mode.Cookie,
 		DataDir: mode.DataDir, Checkpoint: true, Durability: cmp.Or(c.Durability, DurabilitySync),
 		AsyncBound: c.AsyncBound, PassivateAfter: c.PassivateAfter, CallTimeout: c.CallTimeout, DrainTimeout: devDrainTimeout,
-		PackIdle:  c.PackIdle,
+		PackIdle: c.PackIdle, NoCPUAdmission: c.NoCPUAdmission,
 		WallClock: c.WallClock,
 		Clock:     c.Clock, Memory: c.Memory, Logger: c.Logger, loadedLog: c.loadedLog, Trace: c.Trace, Tracer: c.Tracer,
 	}

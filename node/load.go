@@ -144,6 +144,7 @@ func newSettings() *settings {
 		"default to mirrors, checkpoints, and automatic rollouts with traffic and all gates; refuse unsafe settings")
 	durabilityFlags(c, f)
 	f.BoolVar(&c.PackIdle, "pack-idle", false, "encode idle states even without memory pressure; their slices lose spare capacity")
+	f.BoolVar(&c.NoCPUAdmission, "no-cpu-admission", false, "start every turn at once, even if busy handlers then cost the node its lease")
 	f.StringVar(&c.CookieFile, "cookie-file", "", "`file` with the cluster's secret, from: segue cookie gen FILE; or set SEGUE_COOKIE")
 	timingFlags(f, c)
 	rolloutFlags(f, c)

@@ -132,11 +132,11 @@ func newHost(cfg Config, c *core.Subsystem) *host.Host {
 
 // limitConcurrency gives each function of the service its slots.
 func limitConcurrency(hooks *host.Hooks, p *memlimit.Processors, functions int) {
-	if p == nil {
+	hooks.Deactivations = p.Slots(memlimit.Awaited) // a call or a move may wait for such a hook
+	if hooks.Deactivations == nil {
 		return
 	}
 
-	hooks.Deactivations = p.Slots(memlimit.Awaited) // a call or a move may wait for such a hook
 	hooks.Concurrency = make([]host.Concurrency, functions)
 
 	for i := range hooks.Concurrency {

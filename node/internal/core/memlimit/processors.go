@@ -22,10 +22,11 @@ const (
 // Processors is the part of the governor that keeps the scheduler's queue short, so that leases and heartbeats always
 // get a processor. It only delays work. A nil value delays none.
 type Processors struct {
-	read      func() runqueue.Reading
-	queued    chan struct{}     // signaled when work begins to wait
-	slots     []*throttle.Slots // of the regulator's functions
-	regulator regulator         // owned by Run
+	read        func() runqueue.Reading
+	queued      chan struct{}     // signaled when work begins to wait
+	slots       []*throttle.Slots // of the regulator's functions
+	regulator   regulator         // owned by Run
+	measureOnly bool
 
 	delay, waiting atomic.Int64
 }
@@ -39,15 +40,22 @@ func NewProcessors(read func() runqueue.Reading) *Processors {
 	return &Processors{read: read, queued: make(chan struct{}, 1), regulator: regulator{Reading: read()}}
 }
 
-// Slots returns new slots for one sort of work, or nil if p is nil. It must be called before Run.
+// MeasureOnly turns the limits off. It must be called before Slots.
+func (p *Processors) MeasureOnly() {
+	if p != nil {
+		p.measureOnly = true
+	}
+}
+
+// Slots returns new slots for one sort of work, or nil if there are no limits. It must be called before Run.
 func (p *Processors) Slots(priority Priority) *throttle.Slots {
-	if p == nil {
+	if p == nil || p.measureOnly {
 		return nil
 	}
 
 	slots := throttle.NewSlots(priority.initial*p.regulator.Procs, func() { wake.Signal(p.queued) })
 	p.slots = append(p.slots, slots)
-	p.regulator.functions = append(p.regulator.functions, function{Priority: priority})
+	p.regulator.functions = append(p.regulator.functions, function{Priority: priority, limit: slots.Use().Limit})
 
 	return slots
 }
@@ -82,10 +90,11 @@ func (p *Processors) Run(ctx context.Context) {
 		late := max(time.Since(due), 0)
 
 		p.regulator.Reading = p.read()
-		p.adjust(busyPause + time.Since(due)) // a calm pause earns a burst no slots
+		p.regulator.elapsed, p.regulator.watched = time.Since(last), busyPause+time.Since(due)
+		p.adjust()
 
-		weight := min(float64(time.Since(last))/float64(delayWindow), 1)
-		p.delay.Add(int64(weight * float64(late+p.regulator.Delay-p.Delay())))
+		weight := fraction(time.Since(last), delayWindow)
+		p.delay.Add(int64(weight * float64(late+p.regulator.Delay-p.regulator.Kernel-p.Delay())))
 
 		last = time.Now()
 	}
@@ -114,7 +123,7 @@ func (p *Processors) pause(ctx context.Context) (due time.Time) {
 	return due
 }
 
-func (p *Processors) adjust(elapsed time.Duration) {
+func (p *Processors) adjust() {
 	waiting := 0
 
 	for i, slots := range p.slots {
@@ -124,9 +133,9 @@ func (p *Processors) adjust(elapsed time.Duration) {
 	}
 
 	p.waiting.Store(int64(waiting))
-	p.regulator.adjust(elapsed)
+	p.regulator.adjust()
 
 	for i, slots := range p.slots {
-		slots.SetLimit(p.regulator.functions[i].Limit)
+		slots.SetLimit(p.regulator.functions[i].allowed(p.regulator.floor()))
 	}
 }

@@ -14,13 +14,16 @@ type Priority struct {
 	tolerated time.Duration // the scheduler's delay up to which the limit grows, and above which it shrinks
 	// doubling is about the time in which the limit can double. A run that waits for I/O and then computes shows its
 	// cost late, so the limit must not outrun that wait.
-	doubling time.Duration
+	doubling    time.Duration
+	maxBaseline time.Duration // the most delay of other work that it is excused from; 0 for any
 }
 
 // The priorities.
 var (
 	Awaited    = Priority{initial: 8, tolerated: 50 * time.Millisecond, doubling: 40 * time.Millisecond}
 	Background = Priority{initial: 1, tolerated: 10 * time.Millisecond, doubling: 80 * time.Millisecond}
+	// Computation is the node's own background work, which is known to lengthen the queue.
+	Computation = Priority{initial: 1, tolerated: Background.tolerated, doubling: Background.doubling, maxBaseline: 250 * time.Millisecond}
 )
 
 const (
@@ -29,32 +32,58 @@ const (
 	cautiousDoubling = 500 * time.Millisecond
 	// A limit grows to this multiple of its use, so that no run waits when the load varies.
 	headroom = 2
-	// How long the Go scheduler lets a goroutine compute before it preempts it.
-	timeSlice = 10 * time.Millisecond
 	// After this many readings without progress, one more run begins: the others may hang, or wait for it.
 	stalledReadings = 16
-	// The longest delay that counts as caused by the rest of the program.
-	maxBaseline = 250 * time.Millisecond
+	// After this many congested readings in a row, the likeliest culprit is cut. A single one may show a pause of the whole program.
+	cutReadings = 2
+	// After this many, every suspect is drained, and after twice as many also cut.
+	drainReadings = 5
+	// A limit also grows to this multiple of the usual load, because the regulator itself may be late when other work fills the queue.
+	usualHeadroom = 16
+	// A change in the queue shows reliably only after this many probes, each of which takes the queue's delay.
+	probes = 3
+	// A function has fallen behind if it has this many waiters for each run.
+	behind = 4
 )
 
 // A regulator decides how many runs of each function may be under way. It has no clock or lock.
 type regulator struct {
 	runqueue.Reading
 
+	elapsed time.Duration // since the previous reading
+	watched time.Duration // the same without a calm pause, which earns a burst no slots
+
 	functions []function
-	baseline  time.Duration // the part of the delay that no limit can remove
+	delay     time.Duration // that of the reading, or 0 if it has no queue
+	lasting   time.Duration // the shorter of the last two such delays
+	cleared   time.Duration // since a suspect was last held back
 }
 
 // A function is one function of the service, or one sort of the node's own work, at one priority.
 type function struct {
 	Priority
 	throttle.Use
+	evidence
 
-	stalled      int           // consecutive readings with waiters in which no run began or ended
-	cautious     time.Duration // what is left of [caution]
-	distance     float64       // the recent difference between its runs and the goroutines that compute
-	wasCongested bool          // at the previous reading, under the same limit; a single one may only show a pause of the whole program
-	credit       float64       // the fraction of a slot by which the limit has grown
+	limit    int
+	credit   float64       // the fraction of a slot by which the limit has grown
+	cautious time.Duration // what is left of [caution]
+	stalled  int           // consecutive readings with waiters in which no run began or ended
+	trial    trial
+}
+
+// A trial lasts while the queue is too long for a function. It is zero otherwise.
+type trial struct {
+	readings    int
+	age         time.Duration
+	limit, held int           // before the cut
+	delay       time.Duration // the longest that lasted
+	draining    bool          // no run begins above the floor, to see whether the queue remains
+}
+
+// fraction returns how far an average with the given time constant moves in the elapsed time.
+func fraction(elapsed, constant time.Duration) float64 {
+	return min(float64(elapsed)/float64(constant), 1)
 }
 
 // observe records a reading of the function's slots.
@@ -64,7 +93,19 @@ func (f *function) observe(u throttle.Use) {
 		f.stalled = 0
 	}
 
-	f.Use = u
+	f.heldBefore, f.Use = f.Held, u
+}
+
+// allowed returns how many runs may be under way until the next reading.
+func (f *function) allowed(floor int) int {
+	switch {
+	case f.stalled >= stalledReadings:
+		return f.Held + 1
+	case f.trial.draining:
+		return floor
+	}
+
+	return f.limit
 }
 
 // floor is the limit that no strain lowers, so that no work starves.
@@ -73,82 +114,91 @@ func (r *regulator) floor() int { return max(r.Procs/2, 1) }
 // excess counts the goroutines that wait for a processor, except the one that the reading itself displaced. Many
 // short ones count as the few that would cause the same delay by computing.
 func (r *regulator) excess() int {
-	return min(r.Runnable-1, int(r.Delay*time.Duration(r.Procs)/timeSlice))
+	return max(min(r.Runnable-1, r.goroutines(r.Delay)), 0)
 }
 
-func (r *regulator) congested(f *function) bool {
-	return r.excess() > 0 && r.Delay > f.tolerated+2*r.baseline
+// goroutines returns how many cause the given delay by computing.
+func (r *regulator) goroutines(delay time.Duration) int {
+	return int(delay * time.Duration(r.Procs) / runqueue.TimeSlice)
 }
 
-// adjust sets the Limit of each function, given the time that the reading covers.
-func (r *regulator) adjust(elapsed time.Duration) {
-	culprit := r.culprit()
-	if f := culprit; f != nil {
-		// At most the excess can be its fault, so a function whose runs mostly block loses few slots.
-		f.Limit = min(f.Limit, max(f.Held-r.excess(), (f.Held+1)/2, r.floor()))
-		f.cautious = caution
+// adjust sets the limit of each function.
+func (r *regulator) adjust() {
+	var delay time.Duration
+	if r.excess() > 0 {
+		delay = r.Delay
 	}
 
-	waits, atFloor := false, true
+	r.delay, r.lasting = delay, min(r.delay, delay)
+	r.weigh()
 
 	for i := range r.functions {
 		f := &r.functions[i]
-		f.cautious -= elapsed
-		f.wasCongested = r.congested(f) && f != culprit
+		f.cautious -= r.elapsed
 
-		if f.Waiting > 0 {
-			waits, atFloor = true, atFloor && f.Held <= r.floor()
-		}
-
-		switch {
-		case f.stalled >= stalledReadings && f.Limit <= f.Held:
-			f.Limit = f.Held + 1
-		case !r.congested(f):
-			f.grow(max(headroom*(f.Held+f.Waiting), f.initial*r.Procs), elapsed)
+		// One lucky probe does not end a drain.
+		if r.delay > f.tolerance() || (f.trial.draining && r.delay > f.tolerated+f.baseline/2) {
+			r.try(f)
+		} else {
+			f.trial = trial{}
+			r.grow(f)
 		}
 	}
 
-	if (waits && atFloor) || r.Delay < r.baseline {
-		r.baseline += (min(r.Delay, maxBaseline) - r.baseline) / 4
+	if f := r.culprit(); f != nil && f.due(cutReadings) {
+		r.cut(f)
 	}
 }
 
-// culprit returns the function whose limit must shrink, or nil. The runtime does not tell which goroutines compute, so
-// it is the one whose number of runs has followed theirs most closely.
-func (r *regulator) culprit() (best *function) {
-	if r.Runnable == 0 {
-		return nil
+// try continues the trial of a function. One with its usual load is drained only if there is no suspect.
+func (r *regulator) try(f *function) {
+	t := &f.trial
+	if t.readings > 0 {
+		t.age += r.elapsed
 	}
 
-	computing := r.Procs + r.excess()
+	t.readings++
+	t.limit, t.held, t.delay = max(t.limit, f.limit), max(t.held, f.Held), max(t.delay, r.lasting)
 
-	for i := range r.functions {
-		f := &r.functions[i]
-		f.distance += (math.Abs(float64(f.Held-computing)) - f.distance) / 8
+	if f.due(drainReadings) && f.Held > r.floor() && (r.suspect(f) || r.cleared > maxPresumed) {
+		t.draining = true
 
-		if r.congested(f) && f.Held > r.floor() && (best == nil || f.distance < best.distance) {
-			best = f
+		if f.due(2 * drainReadings) {
+			r.cut(f)
 		}
 	}
-
-	if best != nil && !best.wasCongested {
-		return nil
-	}
-
-	return best
 }
 
-// grow raises the limit towards the demand.
-func (f *function) grow(demand int, elapsed time.Duration) {
-	if demand <= f.Limit {
+// due reports whether a trial has lasted for so many readings. Beside other work, single probes vary widely, so a
+// function that keeps up with its load is given several.
+func (f *function) due(readings int) bool {
+	return f.trial.readings >= readings && (f.trial.age >= probes*f.baseline || f.Waiting > behind*f.Held)
+}
+
+// fitting returns how many runs the function may have if it causes the whole delay of its trial.
+func (f *function) fitting() int {
+	return int(time.Duration(f.trial.held) * f.tolerance() / max(f.trial.delay, f.tolerance()))
+}
+
+// cut lowers a limit. At most the excess can be the function's fault, so one whose runs
+// mostly block loses few slots.
+func (r *regulator) cut(f *function) {
+	f.limit = min(f.limit, max(f.fitting(), f.trial.held-r.excess(), r.floor()))
+	f.cautious = caution
+}
+
+// grow raises a limit towards the demand.
+func (r *regulator) grow(f *function) {
+	demand := max(headroom*(f.Held+f.Waiting), int(usualHeadroom*f.usual), f.initial*r.Procs)
+	if demand <= f.limit {
 		return
 	}
 
-	doubling := f.doubling
+	doubling := max(f.doubling, probes*r.delay)
 	if f.cautious > 0 {
-		doubling = cautiousDoubling
+		doubling = max(doubling, cautiousDoubling)
 	}
 
-	step, rest := math.Modf(f.credit + float64(f.Limit)*min(float64(elapsed)/float64(doubling), 1))
-	f.Limit, f.credit = min(f.Limit+int(step), demand), rest
+	step, rest := math.Modf(f.credit + float64(f.limit)*fraction(r.watched, doubling))
+	f.limit, f.credit = min(f.limit+int(step), demand), rest
 }

@@ -74,7 +74,7 @@ type Checker struct {
 
 // NewChecker returns an idle checker.
 func NewChecker(cfg Config) *Checker {
-	return &Checker{Config: cfg, rehearsing: make(chan struct{}, 1), dryRuns: cfg.Memory.Processors.Slots(memlimit.Background)}
+	return &Checker{Config: cfg, rehearsing: make(chan struct{}, 1), dryRuns: cfg.Memory.Processors.Slots(memlimit.Computation)}
 }
 
 // Check refuses a rollout, before anything moves, if a kind cannot be converted from the current hosts to the
