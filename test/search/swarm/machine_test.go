@@ -71,6 +71,9 @@ type run struct {
 	exited   atomic.Bool
 	crashing atomic.Bool // application code has crashed it; the supervisor does the kill
 	doubted  sync.Map    // the accounts that doubtHealth follows up
+
+	computing atomic.Int64                   // its turns in [world.compute]
+	launched  atomic.Pointer[seguetest.Node] // Node, for its handlers
 }
 
 // A connection is a machine's way to the database.
@@ -203,7 +206,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	}
 
 	w.governMemory(m, &cfg)
-	w.governProcessors(m)
+	w.governProcessors(m, r)
 	w.setFailover(m, &cfg)
 
 	if w.adjust != nil {
@@ -223,6 +226,7 @@ func (w *world) boot(m *machine) {
 	r.store = cfg.Store
 
 	r.Node, m.exit = w.cluster.TryLaunch(cfg)
+	r.launched.Store(r.Node)
 	if m.exit != nil {
 		w.notef("%s refuses to start: %v", m, m.exit)
 		m.bootAt = time.Now().Add(restartDelay)

@@ -125,7 +125,8 @@ func accountKind[S any, P interface {
 
 	return node.NewKind(schema.MustDefine[S](name, schema.Version(version), steps(r.release)...), append(options,
 		node.On("post", func(t *node.Turn, s *S, m post) (struct{}, error) {
-			w.compute()
+			w.consult(t, r)
+			w.compute(r)
 
 			if m.To == "" { // only an echo has an outage then
 				if err := downUntil(t, m.Down.Echo); err != nil {
@@ -240,7 +241,7 @@ func (w *world) activationHook(r *run) node.KindOption {
 			w.violatef("hook", "plain/%s was activated twice on %s", key, r.name)
 		}
 
-		w.compute()
+		w.compute(r)
 
 		if key == deadlyKey && w.deadly.Load() {
 			r.crashing.Store(true)
