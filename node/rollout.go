@@ -59,6 +59,9 @@ type RolloutPolicy struct {
 	// LocalPaths are the URL paths that neither this node nor those of another release pass on. One that ends with a slash
 	// includes the paths below it. Default, if nil: /health, /health/, /healthz, /livez, /readyz, /metrics and /debug/.
 	LocalPaths []string
+	// AssetPaths are URL paths, in the same form, of files that every client may read. If this release answers 404 for one during a
+	// rollout, the other release is tried. Public scripts, styles, source maps, WebAssembly and fonts need no entry.
+	AssetPaths []string
 }
 
 // RolloutHooks change systems outside the cluster, such as a database, during manual and
@@ -140,6 +143,12 @@ func (p *RolloutPolicy) validate() error {
 		if !strings.HasPrefix(path, "/") {
 			errs = append(errs,
 				fmt.Errorf("rollout-local-paths: %q does not begin with a slash; want paths such as /healthz,/debug/", path))
+		}
+	}
+
+	for _, path := range p.AssetPaths {
+		if !strings.HasPrefix(path, "/") {
+			errs = append(errs, fmt.Errorf("rollout-asset-paths: %q does not begin with a slash; want paths such as /static/", path))
 		}
 	}
 

@@ -31,7 +31,10 @@ func rolloutFlags(f *flag.FlagSet, c *Config) {
 		"serve each stage's share of the clients of the service's own routes during a rollout to this release")
 	f.Func("rollout-local-paths",
 		"URL `paths` that are never passed between this and another release (default "+strings.Join(defaultLocalPaths(), ",")+")",
-		c.Rollout.addLocalPaths)
+		addPaths(&c.Rollout.LocalPaths))
+	f.Func("rollout-asset-paths",
+		"URL `paths` of further static files, such as /images/, that are tried on the other release after a 404",
+		addPaths(&c.Rollout.AssetPaths))
 	f.StringVar(&c.rehearsalOnly, "rehearsal-only", "",
 		"run no handler, timer or hook, and take this `release` name; set by segue rehearse --backup")
 
@@ -88,10 +91,12 @@ func (p *RolloutPolicy) addGates(text string) error {
 	return nil
 }
 
-func (p *RolloutPolicy) addLocalPaths(text string) error {
-	p.LocalPaths = append(p.LocalPaths, strings.Fields(strings.ReplaceAll(text, ",", " "))...)
+func addPaths(paths *[]string) func(string) error {
+	return func(text string) error {
+		*paths = append(*paths, strings.Fields(strings.ReplaceAll(text, ",", " "))...)
 
-	return nil
+		return nil
+	}
 }
 
 func (p *RolloutPolicy) setBake(text string) (err error) {

@@ -53,6 +53,7 @@ func TestBadRolloutSettings(t *testing.T) {
 		"--rollout-gates=none,errors":                "cannot be combined",
 		"--rollout-bake=-1s":                         "rollout-bake",
 		"--rollout-local-paths=/a,b":                 `"b" does not begin with a slash`,
+		"--rollout-asset-paths=/a/,b/":               `rollout-asset-paths: "b/"`,
 		"--rollout-stage-time=30d":                   "at most a week",
 		"--hook-before-move=ci/5ecret":               "hook-before-move: want a URL",
 		"--hook-after-rollback=http://me:5ecret@ci/": "hook-token-file",

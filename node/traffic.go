@@ -23,7 +23,8 @@ const joinGrace = 30 * time.Second
 func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net.Listener, hijacked *hijack.Tracker) *traffic.Splitter {
 	began := time.Now()
 	cfg := traffic.Config{
-		LocalPaths: n.cfg.Rollout.LocalPaths, Budget: n.release.Passed.Budget.Bytes, CloseTime: closeTime, Log: n.log,
+		LocalPaths: n.cfg.Rollout.LocalPaths, AssetPaths: n.cfg.Rollout.AssetPaths,
+		Budget: n.release.Passed.Budget.Bytes, CloseTime: closeTime, Log: n.log,
 		Accepted: n.core.Readiness.Opened(),
 		Split:    func() (traffic.Split, <-chan struct{}) { return n.split(time.Since(began)) },
 		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
@@ -41,6 +42,7 @@ func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net
 	server.Handler = splitter
 	n.release.Routes.IsProbe = splitter.AboutNode
 	n.release.Passed.LocalPaths = cfg.LocalPaths
+	n.release.Passed.AssetPaths = cfg.AssetPaths
 	n.receiveTraffic(serving, server, counted, ln)
 
 	return splitter

@@ -154,6 +154,7 @@ func sessionOf(r *http.Request) string {
 
 func (s *shop) asset(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Path == assetPath("main", s.release) || r.URL.Path == assetPath("checkout", s.release) {
+		w.Header().Set("Content-Type", "text/javascript")
 		io.WriteString(w, s.release)
 	} else {
 		http.NotFound(w, r)

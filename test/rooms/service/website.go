@@ -20,6 +20,8 @@ func website(n *node.Node, mux *http.ServeMux) {
 		}
 	})
 	mux.HandleFunc("GET /assets/{name}", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/javascript")
+
 		if r.PathValue("name") != script || fault == rooms.MissingScript {
 			w.WriteHeader(http.StatusNotFound)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/node"
 )
 
 // judge sends requests before and during a stage under the gates, and returns the rollout.
@@ -85,7 +86,9 @@ func TestSecondTryDoesNotHideA404FromTheGates(t *testing.T) {
 	t.Parallel()
 
 	simulate(t, func(s *site) {
-		s.start(newRelease, route("GET /items/{id}", http.NotFound))
+		s.start(newRelease, route("GET /items/{id}", http.NotFound), func(cfg *node.Config, _ *http.Server) {
+			cfg.Rollout.AssetPaths = []string{"/items/"}
+		})
 
 		ro := s.judge(50, func() {
 			for client := range clients / 2 {

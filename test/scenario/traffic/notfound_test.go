@@ -61,7 +61,7 @@ func TestAssetsOfBothReleasesLoadDuringARollout(t *testing.T) {
 func TestSecondTryDoesNotUseUpTheWriteTimeout(t *testing.T) {
 	t.Parallel()
 
-	search := route("GET /search", func(w http.ResponseWriter, r *http.Request) {
+	search := route("GET /search.js", func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(1500 * time.Millisecond)
 		http.NotFound(w, r)
 	})
@@ -71,7 +71,7 @@ func TestSecondTryDoesNotUseUpTheWriteTimeout(t *testing.T) {
 		s.rollOut(50, 100)
 
 		for client := range clients / 10 {
-			resp, err := s.old[0].Request(s.t.Context(), http.MethodGet, target(s.old[0], "/search"), "", "X-Forwarded-For", addressOf(client))
+			resp, err := s.old[0].Request(s.t.Context(), http.MethodGet, target(s.old[0], "/search.js"), "", "X-Forwarded-For", addressOf(client))
 			if err != nil || resp.Status != http.StatusNotFound {
 				s.t.Fatalf("client %d got %+v, %v, want status 404", client, resp, err)
 			}

@@ -42,6 +42,7 @@ func routes(release string) http.Handler {
 	})
 	mux.HandleFunc("GET /assets/{name}", func(w http.ResponseWriter, r *http.Request) {
 		if r.PathValue("name") == release+".js" {
+			w.Header().Set("Content-Type", "text/javascript")
 			io.WriteString(w, release)
 		} else {
 			http.Error(w, release, http.StatusNotFound)

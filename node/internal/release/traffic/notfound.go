@@ -23,14 +23,24 @@ const maxHeld = 2 << 10
 // secondTryTimeout is how long the other release gets to begin its response.
 const secondTryTimeout = 5 * time.Second
 
-// tryBoth is [Splitter.try], but tries the other release if the first answers 404. A page from either release then finds its assets.
+// tryBoth is [Splitter.try], but tries the other release if the first lacks an asset. A page from either release then loads.
 func (s *Splitter) tryBoth(w http.ResponseWriter, r *http.Request, client uint64, first way) bool {
-	if !first.retries || r.ContentLength != 0 || (r.Method != http.MethodGet && r.Method != http.MethodHead) {
+	if !first.retries {
+		return s.try(w, r, first)
+	}
+
+	paths := s.cfg.AssetPaths
+	if first.kind == passed {
+		paths = first.link.terms.AssetPaths
+	}
+
+	wanted := assetOf(r, paths)
+	if wanted == noAsset {
 		return s.try(w, r, first)
 	}
 
 	initial := w.Header().Clone()
-	f := &firstTry{w: w, retry: func() http.Header { return s.tryOther(w, r, client, initial) }}
+	f := &firstTry{w: w, retry: func() http.Header { return s.tryOther(w, r, client, wanted, initial) }}
 
 	// The handler may change its request's header and URL, which the second try needs as they arrived.
 	own := r.Clone(r.Context())
@@ -49,7 +59,7 @@ func (s *Splitter) tryBoth(w http.ResponseWriter, r *http.Request, client uint64
 
 // tryOther runs a request on the client's other release. It returns the final header if that release's response was sent, and
 // otherwise nil.
-func (s *Splitter) tryOther(w http.ResponseWriter, r *http.Request, client uint64, initial http.Header) (header http.Header) {
+func (s *Splitter) tryOther(w http.ResponseWriter, r *http.Request, client uint64, wanted asset, initial http.Header) (header http.Header) {
 	to := s.way(client, true)
 	if to.kind == nowhere {
 		return nil
@@ -77,7 +87,9 @@ func (s *Splitter) tryOther(w http.ResponseWriter, r *http.Request, client uint6
 	}()
 
 	ownHeader := func(httpsnoop.HeaderFunc) httpsnoop.HeaderFunc { return func() http.Header { return t.header } }
-	if s.try(intercept(w, t, httpsnoop.Hooks{Header: ownHeader}), r.WithContext(ctx), to) && t.sends() {
+	run := func(w http.ResponseWriter, r *http.Request) bool { return s.try(w, r, to) }
+
+	if wanted.fetch(intercept(w, t, httpsnoop.Hooks{Header: ownHeader}), r.WithContext(ctx), run) && t.sends() {
 		return t.header
 	}
 

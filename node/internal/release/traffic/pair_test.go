@@ -83,7 +83,7 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 		configure(p.Server)
 	}
 
-	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }, Budget: mux.Budget{Bytes: fullBudget}}
+	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }, Budget: mux.Budget{Bytes: fullBudget}, AssetPaths: []string{"/new/"}}
 	receiver.Open(tb.Context(), tb.Context(), &http.Server{
 		ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout,
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
@@ -105,7 +105,7 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 
 	hijacked := hijack.NewTracker()
 	splitter := traffic.NewSplitter(tb.Context(), p.Config, p.Config.Handler, hijacked, traffic.Config{
-		Split: p.split, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
+		Split: p.split, AssetPaths: []string{"/old/"}, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
 
@@ -138,19 +138,26 @@ func (p *pair) split() (split traffic.Split, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	return traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}, p.changed
+	return traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Retries: true, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}, p.changed
 }
 
 // passAll returns once the new release serves every client.
 func (p *pair) passAll() *pair {
 	p.tb.Helper()
+
+	return p.assign("new")
+}
+
+// assign returns once a release serves every client.
+func (p *pair) assign(release string) *pair {
+	p.tb.Helper()
 	p.mu.Lock()
 	close(p.changed)
-	p.percent, p.changed = 100, nil
+	p.percent, p.changed = map[string]int{"old": 0, "new": 100}[release], make(chan struct{})
 	p.mu.Unlock()
 
-	fleettest.Eventually(p.tb, "requests are passed", func() error {
-		if p.send(http.MethodGet, "/release", "", nil).release != "new" {
+	fleettest.Eventually(p.tb, "the "+release+" release serves", func() error {
+		if p.send(http.MethodGet, "/release", "", nil).release != release {
 			return segue.ErrRetry
 		}
 

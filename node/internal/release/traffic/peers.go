@@ -40,6 +40,7 @@ type outbound struct {
 	sender
 
 	peer     Peer
+	terms    link.Terms
 	requests sync.WaitGroup // client requests in flight
 }
 
@@ -162,6 +163,7 @@ func (s *Splitter) use(ctx context.Context, l *outbound, back bool) error {
 			}
 
 			release := l.peer.Release
+			l.terms = terms
 			s.links[release] = append(s.links[release], l)
 			slices.SortFunc(s.links[release], func(a, b *outbound) int { return cmp.Compare(a.peer.Inc, b.peer.Inc) })
 			s.localPaths[release] = terms.LocalPaths

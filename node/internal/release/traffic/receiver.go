@@ -43,6 +43,8 @@ type Receiver struct {
 	Accepted func() error
 	// LocalPaths are the URL paths that other nodes should not pass.
 	LocalPaths []string
+	// AssetPaths are those that they may try on their own release if this one answers 404.
+	AssetPaths []string
 	// Budget is the memory for uploads that handlers have not read yet.
 	Budget mux.Budget
 
@@ -98,6 +100,7 @@ type inbound struct {
 
 	accepted context.Context //nolint:containedctx // ends with the offer, and then asks all cohorts to reconnect
 	withdraw context.CancelFunc
+	screened atomic.Bool // see [link.Offer]
 
 	mu      sync.Mutex
 	cohorts map[string]*inboundCohort
@@ -132,15 +135,31 @@ func (in *inbound) Reconnect(cohort string) { in.cohort(cohort).ask() }
 // Server implements [link.Host].
 func (in *inbound) Server() *http.Server { return in.server }
 
-// ServeHTTP implements [link.Host].
-func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) { in.handler.ServeHTTP(w, r) }
+// ServeHTTP implements [link.Host]. It screens the requests of a sender that does not.
+func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case in.screened.Load():
+	case link.IsSecondTry(r):
+		assetOf(r, nil).fetch(w, r, func(w http.ResponseWriter, r *http.Request) bool {
+			in.handler.ServeHTTP(w, r)
+
+			return true
+		})
+
+		return
+	case assetOf(r, in.AssetPaths) == noAsset:
+		link.PreventSecondTry(w)
+	}
+
+	in.handler.ServeHTTP(w, r)
+}
 
 // Accept implements [link.Host]. Requests that are in flight when it returns still complete.
-func (in *inbound) Accept(ctx context.Context, back bool, accepted func(link.Terms)) error {
+func (in *inbound) Accept(ctx context.Context, offer link.Offer, accepted func(link.Terms)) error {
 	defer in.withdraw()
 
-	switch err := in.available(back); {
-	case !in.Enabled && !back:
+	switch err := in.available(offer.Back); {
+	case !in.Enabled && !offer.Back:
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it runs without --rollout-traffic")
 	case in.server == nil:
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it does not use Node.Serve, or its server has a ConnContext")
@@ -148,9 +167,13 @@ func (in *inbound) Accept(ctx context.Context, back bool, accepted func(link.Ter
 		return err
 	}
 
-	accepted(link.Terms{LocalPaths: in.LocalPaths, ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout})
+	in.screened.Store(offer.Screens)
+	accepted(link.Terms{
+		LocalPaths: in.LocalPaths, AssetPaths: in.AssetPaths,
+		ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout,
+	})
 
-	for ctx.Err() == nil && in.available(back) == nil {
+	for ctx.Err() == nil && in.available(offer.Back) == nil {
 		select {
 		case <-in.serving:
 		case <-ctx.Done():

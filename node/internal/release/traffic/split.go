@@ -23,7 +23,7 @@ type Split struct {
 	Own      string // the node's release, which may be neither From nor To
 	From, To string
 	Percent  int  // share of the clients that belong to To
-	Retries  bool // a request that gets 404 from one of the two releases is tried on the other
+	Retries  bool // an asset that gets 404 from one of the two releases is tried on the other
 
 	// Barred is set if the node must not serve clients in place of another release, because it is not ready or was rejected.
 	Barred bool

@@ -31,6 +31,8 @@ type Config struct {
 	Dial     Dialer
 	// LocalPaths are never passed. One that ends with a slash includes the paths below it.
 	LocalPaths []string
+	// AssetPaths, in the same form, are tried on the other release if this one answers 404.
+	AssetPaths []string
 	// Budget returns the memory for responses that clients have not read yet.
 	Budget func() int
 	// CloseTime is how long a connection stays open after it was asked to reconnect.

@@ -2,6 +2,7 @@ package differential_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -14,6 +15,8 @@ func TestSecondTryIsLikeADirectRequest(t *testing.T) {
 		if s.Parts != nil || !s.onlyReads() || s.Timeouts.Write != 0 {
 			continue
 		}
+
+		s.Target = strings.Replace(s.Target, "//a%2Fb/..", "/a%2Fb", 1) // the path of an asset is clean
 
 		want := run(t, s, direct)
 		if want.Runs == 0 || !want.beginsUsefully() {

@@ -181,7 +181,7 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 	budget := func() int { return traffic.BudgetUnder(0) }
 	healthy := func() error { return nil }
 
-	receiver := &traffic.Receiver{Enabled: true, Fit: healthy, Accepted: healthy}
+	receiver := &traffic.Receiver{Enabled: true, Fit: healthy, Accepted: healthy, AssetPaths: []string{"/"}}
 	receiver.Budget.Bytes = budget
 	receiver.Open(ctx, ctx, s.newServer(), s.serve(!w.runsHere()))
 
@@ -209,6 +209,7 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 	handler, replace := traffic.InsideH2C(server.Handler)
 	splitter := traffic.NewSplitter(ctx, server, handler, hijacked, traffic.Config{
 		Split: func() (traffic.Split, <-chan struct{}) { return split, nil }, Budget: budget, Log: slog.New(slog.DiscardHandler),
+		AssetPaths: receiver.AssetPaths,
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
 			conn, err := s.network.Host(frontIP).Dial(ctx, ln.Addr().String())
 

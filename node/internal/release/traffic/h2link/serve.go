@@ -49,7 +49,8 @@ func Serve(ctx context.Context, conn net.Conn, host link.Host) {
 
 // serveOffer keeps its response open for as long as the node accepts passed requests.
 func serveOffer(w http.ResponseWriter, r *http.Request, host link.Host) {
-	err := host.Accept(r.Context(), r.FormValue("back") == "true", func(link.Terms) { _ = http.NewResponseController(w).Flush() })
+	offer := link.Offer{Back: r.FormValue("back") == "true"}
+	err := host.Accept(r.Context(), offer, func(link.Terms) { _ = http.NewResponseController(w).Flush() })
 
 	if errors.Is(err, segue.ErrUnsupported) {
 		http.Error(w, err.Error(), http.StatusNotImplemented)

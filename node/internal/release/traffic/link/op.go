@@ -16,7 +16,7 @@ type op uint8
 // The ops. They are part of the wire format: only append.
 const (
 	// From the client's node.
-	opOffer    op = iota + 1 // offer; opens a stream
+	opOffer    op = iota + 1 // Offer; opens a stream
 	opRequest                // request; opens a stream
 	opInput                  // bytes of the request's body, and then of the hijacked connection
 	opWaited                 // duration for which the next input was awaited from the client
@@ -98,7 +98,7 @@ func deadlineAfter(timeout time.Duration) time.Time {
 
 // An argument is a value that an op carries as msgpack. Unknown fields are ignored.
 type argument interface {
-	offer | answer | request | header | inputEnd | failure
+	Offer | answer | request | header | inputEnd | failure
 }
 
 type header struct {

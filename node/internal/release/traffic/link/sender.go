@@ -18,9 +18,11 @@ const Version = 10
 // ErrAbandoned is the cause with which to cancel a request whose response is no longer awaited.
 var ErrAbandoned = errors.New("the response is no longer needed")
 
-// An offer asks a node to take requests for as long as its stream stays open.
-type offer struct {
+// An Offer asks a node to take requests for as long as its stream stays open.
+type Offer struct {
 	Back bool `msgpack:"b"` // the node does not run the target of a rollout
+	// Screens is set if the sender makes second tries only for assets. Segue 0.6.0 makes them for any path.
+	Screens bool `msgpack:"s,omitempty"`
 }
 
 // An answer accepts or declines an offer.
@@ -35,6 +37,7 @@ type Terms struct {
 	LocalPaths   []string      `msgpack:"p"`
 	ReadTimeout  time.Duration `msgpack:"r"`
 	WriteTimeout time.Duration `msgpack:"w"`
+	AssetPaths   []string      `msgpack:"a,omitempty"`
 }
 
 // A Cohort is a group of requests that are asked to reconnect together.
@@ -83,7 +86,7 @@ func (unsignaled) Broken() {}
 // Offer asks the peer to take requests. If it does, Offer calls accepted, and returns when the peer has withdrawn or ctx is
 // done. The error matches [segue.ErrUnsupported] if the peer will never accept. Call it once.
 func (s *Sender) Offer(ctx context.Context, back bool, accepted func(Terms)) error {
-	stream, err := s.conn.Open(addValue(newBatch(), opOffer, &offer{Back: back}), unsignaled{})
+	stream, err := s.conn.Open(addValue(newBatch(), opOffer, &Offer{Back: back, Screens: true}), unsignaled{})
 	if err != nil {
 		return err
 	}

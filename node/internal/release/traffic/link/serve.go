@@ -21,7 +21,7 @@ type Host interface {
 
 	// Accept considers the link's offer. If the node takes requests, Accept calls accepted, and returns nil when it no longer
 	// does or ctx is done. An error that matches [segue.ErrUnsupported] declines for good.
-	Accept(ctx context.Context, back bool, accepted func(Terms)) error
+	Accept(ctx context.Context, offer Offer, accepted func(Terms)) error
 	// Context returns the parent of the contexts of a cohort's requests.
 	Context(cohort string) context.Context
 	// Reconnect asks the requests of a cohort to reconnect.
@@ -96,9 +96,9 @@ func (x *exchange) writeError() error {
 func (x *exchange) serveOffer(arg []byte) {
 	defer x.cancel()
 
-	o, err := valueOf[offer](arg)
+	o, err := valueOf[Offer](arg)
 	if err == nil {
-		err = x.host.Accept(x.ctx, o.Back, func(t Terms) {
+		err = x.host.Accept(x.ctx, o, func(t Terms) {
 			_ = x.stream.Send(addValue(newBatch(), opAnswer, &answer{Terms: t}), false, nil) // a failure ends x.ctx
 		})
 	}

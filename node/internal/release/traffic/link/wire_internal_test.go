@@ -16,7 +16,9 @@ func TestGolden(t *testing.T) {
 
 	fields := http.Header{"Accept": {"a", "b"}}
 
-	wiretest.Message(t, "offer", &offer{Back: true})
+	wiretest.Message(t, "offer", &Offer{Back: true})
+	wiretest.Message(t, "offer-screens", &Offer{Screens: true})
+	wiretest.Message(t, "answer-assets", &answer{Terms: Terms{AssetPaths: []string{"/static/"}}})
 	wiretest.Message(t, "answer", &answer{
 		Declined: "why", Final: true, Terms: Terms{LocalPaths: []string{"/debug/"}, ReadTimeout: time.Second, WriteTimeout: time.Minute},
 	})
