@@ -37,13 +37,13 @@ func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net
 	}
 
 	counted := n.release.Routes.Wrap(server.Handler)
+	n.receiveTraffic(serving, server, counted, ln) // before the splitter sets a ConnContext
 	splitter := traffic.NewSplitter(serving, server, counted, hijacked, cfg)
 
 	server.Handler = splitter
 	n.release.Routes.IsProbe = splitter.AboutNode
 	n.release.Passed.LocalPaths = cfg.LocalPaths
 	n.release.Passed.AssetPaths = cfg.AssetPaths
-	n.receiveTraffic(serving, server, counted, ln)
 
 	return splitter
 }

@@ -2,6 +2,7 @@ package traffic_test
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
 	"log/slog"
 	"net"
@@ -29,12 +30,25 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type pair struct {
 	*httptest.Server
 
-	tb testing.TB
+	tb      testing.TB
+	version version
+	logged  signalWriter // the splitter logs when it passes clients, or its offer is declined
 
 	mu      sync.Mutex
 	percent int
 	changed chan struct{}
 	links   []net.Conn
+}
+
+type signalWriter chan struct{}
+
+func (w signalWriter) Write(p []byte) (int, error) {
+	select {
+	case w <- struct{}{}:
+	default:
+	}
+
+	return len(p), nil
 }
 
 // A version is the protocol version of a link.
@@ -68,6 +82,13 @@ func fullBudget() int { return traffic.BudgetUnder(0) }
 func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.Server)) *pair {
 	tb.Helper()
 
+	return v.newPairWith(tb, handler, &tls.Config{}, configure)
+}
+
+// newPairWith takes the TLS configuration of the new release. That of the old one is the server's field TLS. Nil means plaintext.
+func (v version) newPairWith(tb testing.TB, handler http.HandlerFunc, next *tls.Config, configure func(*httptest.Server)) *pair {
+	tb.Helper()
+
 	release := func(name string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Release", name)
@@ -78,14 +99,17 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 		})
 	}
 
-	p := &pair{Server: httptest.NewUnstartedServer(release("old")), tb: tb, changed: make(chan struct{})}
+	p := &pair{Server: httptest.NewUnstartedServer(release("old")), tb: tb, version: v, changed: make(chan struct{})}
+	p.TLS, p.logged = &tls.Config{}, make(signalWriter, 1)
+
 	if configure != nil {
 		configure(p.Server)
 	}
 
 	receiver := &traffic.Receiver{Enabled: true, Fit: func() error { return nil }, Budget: mux.Budget{Bytes: fullBudget}, AssetPaths: []string{"/new/"}}
+	receiver.Accepted = receiver.Fit
 	receiver.Open(tb.Context(), tb.Context(), &http.Server{
-		ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout,
+		ReadTimeout: p.Config.ReadTimeout, WriteTimeout: p.Config.WriteTimeout, TLSConfig: next,
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
 	}, release("new"))
 
@@ -103,9 +127,10 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 		}
 	}()
 
+	p.Config.TLSConfig = p.TLS
 	hijacked := hijack.NewTracker()
 	splitter := traffic.NewSplitter(tb.Context(), p.Config, p.Config.Handler, hijacked, traffic.Config{
-		Split: p.split, AssetPaths: []string{"/old/"}, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.DiscardHandler),
+		Split: p.split, AssetPaths: []string{"/old/"}, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.NewTextHandler(p.logged, nil)),
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
 
@@ -113,6 +138,7 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 		},
 	})
 
+	p.Config.TLSConfig = nil // httptest has its own listener
 	p.Config.Handler = splitter
 	hijacked.Track(p.Config)
 
@@ -128,7 +154,12 @@ func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func
 
 	go splitter.Run(tb.Context())
 
-	p.StartTLS()
+	if p.TLS == nil {
+		p.Start()
+	} else {
+		p.StartTLS()
+	}
+
 	tb.Cleanup(p.Close)
 
 	return p
@@ -138,7 +169,22 @@ func (p *pair) split() (split traffic.Split, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	return traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Retries: true, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}, p.changed
+	split = traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Retries: true, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}
+	if p.version == released { // such a node gets TLS clients only if they are passed back
+		split.From, split.To = "new", "old"
+		split.Percent = 100 - p.percent
+	}
+
+	return split, p.changed
+}
+
+// share gives a percentage of the clients to the new release.
+func (p *pair) share(percent int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	close(p.changed)
+	p.percent, p.changed = percent, make(chan struct{})
 }
 
 // passAll returns once the new release serves every client.
@@ -151,10 +197,7 @@ func (p *pair) passAll() *pair {
 // assign returns once a release serves every client.
 func (p *pair) assign(release string) *pair {
 	p.tb.Helper()
-	p.mu.Lock()
-	close(p.changed)
-	p.percent, p.changed = map[string]int{"old": 0, "new": 100}[release], make(chan struct{})
-	p.mu.Unlock()
+	p.share(map[string]int{"old": 0, "new": 100}[release])
 
 	fleettest.Eventually(p.tb, "the "+release+" release serves", func() error {
 		if p.send(http.MethodGet, "/release", "", nil).release != release {

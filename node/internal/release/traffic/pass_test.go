@@ -24,7 +24,7 @@ func describe(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusTeapot)
 	fmt.Fprintln(w, r.Method, r.RequestURI, r.URL, r.Proto, r.ProtoMajor, r.Host, r.RemoteAddr, r.Header, r.ContentLength, err)
 	fmt.Fprintln(w, r.Context().Value(http.LocalAddrContextKey), r.TLS.Version, r.TLS.CipherSuite, r.TLS.NegotiatedProtocol)
-	fmt.Fprintln(w, r.TLS.PeerCertificates[0].Subject, r.TLS.VerifiedChains)
+	identify(w, r)
 	w.Header().Set("Sum", fmt.Sprintf("%x", sha256.Sum256(body)))
 }
 
@@ -39,9 +39,14 @@ func TestHandlerSeesTheSameRequestOnBothNodes(t *testing.T) {
 
 		for _, http2 := range []bool{false, true} {
 			for method, body := range map[string]string{http.MethodGet: "", http.MethodPut: "", http.MethodPost: strings.Repeat("x", 1<<20)} {
-				p := v.newPair(t, describe, func(s *httptest.Server) {
+				config := &tls.Config{}
+				if v == current { // Segue 0.5.0 gets no client with a certificate
+					config.ClientAuth = tls.RequireAnyClientCert
+				}
+
+				p := v.newPairWith(t, describe, config, func(s *httptest.Server) {
 					s.EnableHTTP2 = http2
-					s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+					s.TLS = config
 				})
 
 				transport := p.Client().Transport.(*http.Transport)

@@ -3,6 +3,7 @@ package traffic
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -49,6 +50,7 @@ type Receiver struct {
 	Budget mux.Budget
 
 	server  *http.Server
+	tls     *tls.Config // the server's, which changes its own when it starts
 	handler http.Handler
 	base    context.Context //nolint:containedctx // as in http.Server.BaseContext
 	serving <-chan struct{}
@@ -56,9 +58,10 @@ type Receiver struct {
 }
 
 // Open lets a handler of the server take passed requests until serving is done. Their contexts derive from base.
-// It must be called before any link is served.
+// It must be called before the server starts, and before any link is served.
 func (rc *Receiver) Open(base, serving context.Context, server *http.Server, handler http.Handler) {
 	rc.server = server
+	rc.tls = server.TLSConfig.Clone()
 	rc.handler = handler
 	rc.base = context.WithValue(base, http.ServerContextKey, server)
 	rc.serving = serving.Done()
@@ -137,6 +140,10 @@ func (in *inbound) Server() *http.Server { return in.server }
 
 // ServeHTTP implements [link.Host]. It screens the requests of a sender that does not.
 func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.TLS != nil && securityOf(in.tls) != link.Authenticated {
+		r.TLS.PeerCertificates, r.TLS.VerifiedChains = nil, nil // this server would not have asked for them
+	}
+
 	switch {
 	case in.screened.Load():
 	case link.IsSecondTry(r):
@@ -163,13 +170,15 @@ func (in *inbound) Accept(ctx context.Context, offer link.Offer, accepted func(l
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it runs without --rollout-traffic")
 	case in.server == nil:
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it does not use Node.Serve, or its server has a ConnContext")
+	case !offer.Screens && securityOf(in.tls) == link.Authenticated:
+		return segue.FromCode(segue.ErrUnsupported.Code(), "its server checks TLS clients, which needs Segue 0.7.0 on both nodes")
 	case err != nil:
 		return err
 	}
 
 	in.screened.Store(offer.Screens)
 	accepted(link.Terms{
-		LocalPaths: in.LocalPaths, AssetPaths: in.AssetPaths,
+		LocalPaths: in.LocalPaths, AssetPaths: in.AssetPaths, Security: securityOf(in.tls),
 		ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout,
 	})
 

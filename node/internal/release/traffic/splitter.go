@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -44,6 +45,7 @@ type Config struct {
 type Splitter struct {
 	cfg      Config
 	server   *http.Server
+	tls      *tls.Config // the server's, which changes its own when it starts
 	local    http.Handler
 	hijacked *hijack.Tracker
 	budget   mux.Budget
@@ -60,13 +62,16 @@ type Splitter struct {
 }
 
 // NewSplitter returns a handler that takes the place of local in a server. The tracker must be that server's. When serving is
-// done, all long-lived requests are asked to reconnect.
+// done, all long-lived requests are asked to reconnect. It wraps the server's ConnContext.
 func NewSplitter(serving context.Context, server *http.Server, local http.Handler, hijacked *hijack.Tracker, cfg Config) *Splitter {
 	s := &Splitter{
 		cfg: cfg, server: server, local: local, hijacked: hijacked, serving: serving, budget: mux.Budget{Bytes: cfg.Budget},
 		links: map[string][]*outbound{}, declined: map[Peer]bool{}, localPaths: map[string][]string{}, rerouted: make(chan struct{}),
 	}
 	s.split, _ = cfg.Split()
+	s.tls = server.TLSConfig.Clone()
+
+	trackAdmissions(server)
 
 	for bucket := range s.routes {
 		first, second := s.destinations(bucket)
@@ -200,6 +205,23 @@ func (s *Splitter) try(w http.ResponseWriter, original *http.Request, to way) bo
 // pass sends a request over a link, once. If it has not sent the request, it returns the reason.
 func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, to way) (sent bool, err error) {
 	defer to.link.requests.Done()
+
+	state, err := s.admit(w, r, to.link)
+	if errors.Is(err, mux.ErrBroken) {
+		return false, err
+	} else if err != nil {
+		to.link.refusal.Do(func() {
+			s.cfg.Log.WarnContext(r.Context(), "some clients stay on this node, because of the other release's TLS settings",
+				"peer", to.link.peer.Name, "reason", err)
+		})
+
+		return false, err
+	}
+
+	if state != r.TLS {
+		r = r.WithContext(r.Context())
+		r.TLS = state
+	}
 
 	sent, err = to.link.Pass(w, r, to.Cohort)
 	if sent && err != nil {

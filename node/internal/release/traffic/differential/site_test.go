@@ -183,7 +183,13 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 
 	receiver := &traffic.Receiver{Enabled: true, Fit: healthy, Accepted: healthy, AssetPaths: []string{"/"}}
 	receiver.Budget.Bytes = budget
-	receiver.Open(ctx, ctx, s.newServer(), s.serve(!w.runsHere()))
+
+	other := s.newServer()
+	if s.Protocol.hasTLS() {
+		other.TLSConfig = tlsConfig(s.Protocol)
+	}
+
+	receiver.Open(ctx, ctx, other, s.serve(!w.runsHere()))
 
 	if w == passed { // the timeouts are those of the handler's release
 		server.ReadTimeout, server.WriteTimeout = 20*tick, 0

@@ -49,6 +49,9 @@ const (
 	opPeerTimeout  // duration for which the client may accept no data
 	opClosed       // the handler has closed the hijacked connection
 	opOvertakes    // follows opWriteDeadline: the number of those that were sent before it, not as signals
+
+	opHandshake // Handshake, from the client's node; opens a stream
+	opVerdict   // verdict, in answer
 )
 
 const opHeaderSize = 5
@@ -98,7 +101,7 @@ func deadlineAfter(timeout time.Duration) time.Time {
 
 // An argument is a value that an op carries as msgpack. Unknown fields are ignored.
 type argument interface {
-	Offer | answer | request | header | inputEnd | failure
+	Offer | answer | request | header | inputEnd | failure | Handshake | verdict
 }
 
 type header struct {

@@ -21,7 +21,7 @@ var ErrAbandoned = errors.New("the response is no longer needed")
 // An Offer asks a node to take requests for as long as its stream stays open.
 type Offer struct {
 	Back bool `msgpack:"b"` // the node does not run the target of a rollout
-	// Screens is set if the sender makes second tries only for assets. Segue 0.6.0 makes them for any path.
+	// Screens is set if the sender makes second tries only for assets, and obeys [Terms].Security. Segue 0.6.0 does neither.
 	Screens bool `msgpack:"s,omitempty"`
 }
 
@@ -38,6 +38,7 @@ type Terms struct {
 	ReadTimeout  time.Duration `msgpack:"r"`
 	WriteTimeout time.Duration `msgpack:"w"`
 	AssetPaths   []string      `msgpack:"a,omitempty"`
+	Security     Security      `msgpack:"s,omitempty"`
 }
 
 // A Cohort is a group of requests that are asked to reconnect together.

@@ -22,6 +22,8 @@ type Host interface {
 	// Accept considers the link's offer. If the node takes requests, Accept calls accepted, and returns nil when it no longer
 	// does or ctx is done. An error that matches [segue.ErrUnsupported] declines for good.
 	Accept(ctx context.Context, offer Offer, accepted func(Terms)) error
+	// Admit returns the state that a client's connection would have on the node's server, or why its requests must not be passed.
+	Admit(ctx context.Context, h *Handshake) (*TLSState, error)
 	// Context returns the parent of the contexts of a cohort's requests.
 	Context(cohort string) context.Context
 	// Reconnect asks the requests of a cohort to reconnect.
@@ -40,6 +42,10 @@ func Serve(ctx context.Context, conn net.Conn, budget *mux.Budget, host Host) {
 			x.ctx, x.cancel = context.WithCancel(ctx)
 
 			go x.serveOffer(arg)
+		case opHandshake:
+			x.ctx, x.cancel = context.WithCancel(ctx)
+
+			go x.serveHandshake(arg)
 		case opRequest:
 			x.begin(arg)
 		default:

@@ -31,6 +31,12 @@ func TestGolden(t *testing.T) {
 		},
 		Response: fields, HTTP2: true, Sendfile: true, Body: onDemand,
 	})
+	wiretest.Message(t, "answer-security", &answer{Terms: Terms{Security: Authenticated}})
+
+	state := TLSState{Unique: []byte{3}, Presented: []byte{4}, Verified: [][]byte{{5}}}
+	wiretest.Message(t, "handshake", &Handshake{State: state, Remote: "192.0.2.1:5", Local: "10.0.0.1:80", Asked: []byte{6}})
+	wiretest.Message(t, "verdict", &verdict{State: &state, Refusal: "why"})
+	wiretest.Golden(t, "ops-handshake", newBatch().add(opHandshake).add(opVerdict)[mux.HeaderSize:])
 	wiretest.Message(t, "header", &header{fields})
 	wiretest.Message(t, "end", &inputEnd{Failure: failureOf(io.ErrUnexpectedEOF), Canceled: true, Trailer: fields})
 

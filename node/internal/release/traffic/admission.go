@@ -1,0 +1,125 @@
+package traffic
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
+	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
+)
+
+// admitTimeout is how long the other release gets to judge a client's handshake.
+const admitTimeout = 5 * time.Second
+
+var (
+	errPlaintext = errors.New("the peer's server requires TLS")
+	errUnstated  = errors.New("the peer runs Segue 0.6.0 or earlier, and cannot check client certificates")
+)
+
+// admissions holds the verdicts on one client connection. Like a handshake, they last as long as it does.
+type admissions struct {
+	mu     sync.Mutex
+	byPeer map[Peer]admission
+}
+
+type admission struct {
+	state *tls.ConnectionState
+	err   error
+}
+
+type admissionsKey struct{}
+
+// trackAdmissions gives each connection of a server its admissions.
+func trackAdmissions(server *http.Server) {
+	inner := server.ConnContext
+	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		if inner != nil {
+			ctx = inner(ctx, c)
+		}
+
+		return context.WithValue(ctx, admissionsKey{}, &admissions{})
+	}
+}
+
+// admit returns the TLS state that a request would have on a peer's server, or why it must not be passed there.
+func (s *Splitter) admit(w http.ResponseWriter, r *http.Request, l *outbound) (*tls.ConnectionState, error) {
+	switch wanted := l.terms.Security; {
+	case wanted == link.Unstated && s.tls != nil && (!l.back || securityOf(s.tls) == link.Authenticated):
+		// Plain HTTPS is still passed back, or a rejected upgrade would keep its clients.
+		return nil, errUnstated
+	case r.TLS == nil && wanted >= link.Encrypted:
+		return nil, errPlaintext
+	case r.TLS == nil:
+	case wanted >= link.Authenticated:
+		return s.admitOnce(w, r, l)
+	case len(r.TLS.PeerCertificates) > 0:
+		return nil, errOtherRequest
+	}
+
+	return r.TLS, nil
+}
+
+// admitOnce asks a peer for its verdict on a request's connection, unless that is known.
+func (s *Splitter) admitOnce(w http.ResponseWriter, r *http.Request, l *outbound) (*tls.ConnectionState, error) {
+	known, ok := r.Context().Value(admissionsKey{}).(*admissions)
+	if !ok { // a custom TLSNextProto may drop the connection's context
+		known = &admissions{}
+	}
+
+	known.mu.Lock()
+	a, ok := known.byPeer[l.peer]
+	known.mu.Unlock()
+
+	if ok {
+		return a.state, a.err
+	}
+
+	s.postponeTimeouts(w, r, admitTimeout)
+	a.state, a.err = s.askToAdmit(r, l)
+	s.postponeTimeouts(w, r, 0)
+
+	known.mu.Lock()
+	defer known.mu.Unlock()
+
+	if known.byPeer == nil {
+		known.byPeer = map[Peer]admission{}
+	}
+
+	if !errors.Is(a.err, mux.ErrBroken) {
+		known.byPeer[l.peer] = a
+	}
+
+	return a.state, a.err
+}
+
+func (s *Splitter) askToAdmit(r *http.Request, l *outbound) (_ *tls.ConnectionState, err error) {
+	defer refuseOnPanic(&err)
+
+	peer, ok := l.sender.(*link.Sender)
+	if !ok {
+		return nil, errUnstated
+	}
+
+	h := &link.Handshake{State: *link.TLSStateOf(r.TLS), Remote: r.RemoteAddr, Local: link.LocalAddrOf(r)}
+
+	if len(r.TLS.PeerCertificates) == 0 {
+		own, err := configFor(context.WithoutCancel(r.Context()), s.tls, h)
+		if err != nil {
+			return nil, err
+		}
+
+		h.Asked = certificateRequest(own)
+	}
+
+	state, err := peer.Admit(h, admitTimeout)
+	if err != nil {
+		return nil, err
+	}
+
+	return state.Restore()
+}
