@@ -151,7 +151,7 @@ platform-trials: image dist/systemd.tar ## deploy releases with faulty routes un
 differential: ## compare SEEDS generated requests, starting at SEED, when passed to another node and when served directly
 	$(GO) test -count=1 -timeout=2h ./node/internal/release/traffic/differential -args -seed $(SEED) -seeds $(SEEDS)
 
-passing: ## pass clients between real processes of this version and of Segue 0.5.0
+passing: ## pass clients between real processes of this version and of Segue 0.5.0 and 0.6.0
 	$(GO) test -tags e2e -count=1 -timeout=10m ./test/process/passing
 
 deploys: ## deploy DEPLOYS identical releases behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only

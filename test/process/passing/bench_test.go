@@ -74,8 +74,8 @@ func startHops(b *testing.B, network *latency.Network) []hop {
 	return hops
 }
 
-// compare measures the hops in turn, and reports their medians and the ratios to the first.
-func compare(b *testing.B, hops []hop, measure func(hop) time.Duration) {
+// compare measures the hops in turn, and reports their medians and the ratios to the first. It returns the last ratio.
+func compare(b *testing.B, hops []hop, measure func(hop) time.Duration) float64 {
 	b.Helper()
 
 	samples := make([][]time.Duration, len(hops))
@@ -97,6 +97,8 @@ func compare(b *testing.B, hops []hop, measure func(hop) time.Duration) {
 	}
 
 	b.ReportMetric(0, "ns/op")
+
+	return median(len(hops)-1) / median(0)
 }
 
 // cpu returns the CPU time of both programs of a hop.

@@ -4,6 +4,7 @@ package passing_test
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 
@@ -71,6 +72,28 @@ func TestClientsArePassedToAndFromSegue050(t *testing.T) {
 
 			for _, addr := range []string{p.old, p.next} {
 				awaitRelease(t, addr, moved[0], oldRelease)
+			}
+		})
+	}
+}
+
+// Segue 0.6.0 tries every 404 on the other release.
+func TestRefusalsStandBesideSegue060(t *testing.T) {
+	t.Parallel()
+
+	older := builtAt(t, "c5ac86af")
+
+	for ours, programs := range map[string][2]string{newRelease: {older, current(t)}, oldRelease: {current(t), older}} {
+		t.Run("this version runs "+ours, func(t *testing.T) {
+			t.Parallel()
+
+			for _, v := range startPair(t, fleettest.New(t), programs[0], programs[1], 50, 100).visitors(t) {
+				v.expect(t, "/only/"+v.other()+"/app.js", http.StatusOK, v.other())
+				v.expect(t, "/only/"+v.other()+"/42", http.StatusNotFound, v.release)
+
+				if v.release != ours {
+					v.expect(t, "/only/"+ours+"/42.js", http.StatusNotFound, v.release)
+				}
 			}
 		})
 	}

@@ -35,8 +35,14 @@ func current(tb testing.TB) string {
 func released(tb testing.TB) string {
 	tb.Helper()
 
-	return filepath.Join(fleettest.Shared(tb, "released", func(dir string) {
-		fleettest.Run(tb, fleet.Build(fleettest.Checkout(tb, fleettest.Released(tb)[4], service), dir, service))
+	return builtAt(tb, fleettest.Released(tb)[4])
+}
+
+func builtAt(tb testing.TB, commit string) string {
+	tb.Helper()
+
+	return filepath.Join(fleettest.Shared(tb, commit, func(dir string) {
+		fleettest.Run(tb, fleet.Build(fleettest.Checkout(tb, commit, service), dir, service))
 	}), "service")
 }
 
@@ -50,16 +56,22 @@ type pair struct {
 func startPair(tb testing.TB, f *fleettest.Fleet, old, next string, stages ...int) *pair {
 	tb.Helper()
 
+	return startPairWith(tb, f, "--rollout-traffic", old, next, stages...)
+}
+
+func startPairWith(tb testing.TB, f *fleettest.Fleet, traffic, old, next string, stages ...int) *pair {
+	tb.Helper()
+
 	p := &pair{old: fleettest.Addr(tb), next: fleettest.Addr(tb)}
 	first, second := f.NewNode("old"), f.NewNode("new")
 	p.admin = first.Admin
 
 	fleettest.Must(tb, first.Start(fleet.Command{
-		Args: []string{old, "--shards", "8", "--rollout-traffic"}, Env: []string{"RELEASE=" + oldRelease, "HTTP_ADDR=" + p.old},
+		Args: []string{old, "--shards", "8", traffic}, Env: []string{"RELEASE=" + oldRelease, "HTTP_ADDR=" + p.old},
 	}))
 	fleettest.Eventually(tb, "the old node is ready", func() error { return first.Probe(tb.Context(), "/readyz") })
 	fleettest.Must(tb, second.Start(fleet.Command{
-		Args: []string{next, "--join", first.Addrs.Gossip, "--rollout-traffic"}, Env: []string{"RELEASE=" + newRelease, "HTTP_ADDR=" + p.next},
+		Args: []string{next, "--join", first.Addrs.Gossip, traffic}, Env: []string{"RELEASE=" + newRelease, "HTTP_ADDR=" + p.next},
 	}))
 	fleettest.Eventually(tb, "the new node is ready", func() error { return second.Probe(tb.Context(), "/readyz") })
 	fleettest.Eventually(tb, "the rollout starts", func() error {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -38,10 +37,7 @@ func main() {
 		mux.Handle("/", newProxy(os.Getenv("BACKEND"), os.Getenv("HTTP2") != ""))
 		err = (&http.Server{Addr: os.Getenv("HTTP_ADDR"), Handler: mux, ReadTimeout: readTimeout}).ListenAndServe()
 	default:
-		get := node.Query("get", func(_ *node.Turn, c *counter, _ struct{}) (counter, error) { return *c, nil })
-		kind := node.NewKind(schema.MustDefine[counter]("counter", 1), get)
-
-		node.Main(node.Service{App: "passing", Release: os.Getenv("RELEASE"), Kinds: []node.Kind{kind}, Routes: routes})
+		serveOrdinary()
 	}
 
 	if err != nil {
