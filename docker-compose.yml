@@ -3,6 +3,7 @@
 # Everything is published on the loopback interface only:
 #
 #   gateways   8081-8083 and, of release 1.0.1, 8091-8093
+#   routes     8181-8183 and 8191-8193, if the service gives node.Main any
 #   admin API  7981-7983 and 7991-7993, with the token in dist/secrets
 #
 # For a new installation, "make compose" sets SEGUE_PRODUCTION and SEGUE_DURABILITY
@@ -55,6 +56,7 @@ services:
       SEGUE_EXPECT: 3
     ports:
       - "${SEGUE_PUBLISH:-127.0.0.1}:8081-8083:8080"
+      - "${SEGUE_PUBLISH:-127.0.0.1}:8181-8183:7952"
       - "${SEGUE_PUBLISH:-127.0.0.1}:7981-7983:7950"
 
   release-1.0.1:
@@ -71,4 +73,5 @@ services:
       SEGUE_ROLLOUT_RESOURCES: ${SEGUE_ROLLOUT_RESOURCES:-true}
     ports:
       - "${SEGUE_PUBLISH:-127.0.0.1}:8091-8093:8080"
+      - "${SEGUE_PUBLISH:-127.0.0.1}:8191-8193:7952"
       - "${SEGUE_PUBLISH:-127.0.0.1}:7991-7993:7950"

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 
@@ -17,6 +18,8 @@ import (
 const (
 	mainAdmin = "127.0.0.1:7950" // the CLI's default address
 	mainHTTP  = "127.0.0.1:8080"
+	// This port replaces that of mainHTTP if the gateway has it. The Helm chart and the Compose file publish it.
+	sparePort = "7952"
 )
 
 // A Service is a program for [Main].
@@ -30,7 +33,8 @@ type Service struct {
 	// StateLock is [Config.StateLock].
 	StateLock string
 	// Routes registers the service's own HTTP handlers. They are served at the address in the
-	// variable HTTP_ADDR, by default 127.0.0.1:8080. Default: no such server.
+	// variable HTTP_ADDR, by default 127.0.0.1:8080. If the gateway occupies that default, as under the Helm chart,
+	// it is port 7952 of the gateway's host instead. The gateway's token and TLS do not apply. Default: no such server.
 	Routes func(n *Node, mux *http.ServeMux)
 	// ChangedRoutes is [Config.ChangedRoutes].
 	ChangedRoutes map[string]string
@@ -77,7 +81,21 @@ func (s *Service) run() error {
 	mux := http.NewServeMux()
 	s.Routes(n, mux)
 
-	return n.Serve(ctx, &http.Server{Addr: cmp.Or(os.Getenv("HTTP_ADDR"), mainHTTP), Handler: mux, ReadTimeout: cfg.CallTimeout})
+	addr := cmp.Or(os.Getenv("HTTP_ADDR"), defaultRoutesAddr(cfg.Gateway))
+	n.log.InfoContext(ctx, "serving routes; HTTP_ADDR sets their address", "addr", addr)
+
+	return n.Serve(ctx, &http.Server{Addr: addr, Handler: mux, ReadTimeout: cfg.CallTimeout})
+}
+
+// defaultRoutesAddr returns mainHTTP, unless the gateway's address includes it. Deployment files do not set HTTP_ADDR for that
+// purpose, because it would override an image's own value, and could publish routes that were private.
+func defaultRoutesAddr(gateway string) string {
+	host, port, _ := net.SplitHostPort(gateway) // both are empty without a gateway
+	if port == "8080" && (everywhere(host) || host == "127.0.0.1" || host == "localhost") {
+		return net.JoinHostPort(host, sparePort)
+	}
+
+	return mainHTTP
 }
 
 func (s *Service) config(args, environ []string) (Config, error) {

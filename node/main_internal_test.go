@@ -19,3 +19,23 @@ func TestMainServesAdminOnlyAtTheDefaultBind(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesMoveOnlyIfTheGatewayHasTheirAddress(t *testing.T) {
+	t.Parallel()
+
+	for gateway, want := range map[string]string{
+		"":               "127.0.0.1:8080",
+		"0.0.0.0:8081":   "127.0.0.1:8080",
+		"10.0.0.1:8080":  "127.0.0.1:8080",
+		"[::1]:8080":     "127.0.0.1:8080",
+		"0.0.0.0:8080":   "0.0.0.0:7952",
+		":8080":          ":7952",
+		"[::]:8080":      "[::]:7952",
+		"127.0.0.1:8080": "127.0.0.1:7952",
+		"localhost:8080": "localhost:7952",
+	} {
+		if got := defaultRoutesAddr(gateway); got != want {
+			t.Errorf("beside the gateway %q, the routes are at %s, want %s", gateway, got, want)
+		}
+	}
+}

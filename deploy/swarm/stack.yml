@@ -7,6 +7,7 @@
 #
 # A change of RELEASE or CONFIG starts an automatic rollout.
 # Clients and proxies join the network donation_default and call tasks.node:8080.
+# The Routes of node.Main are at tasks.node:7952, unless HTTP_ADDR is set.
 version: "3.8"
 
 services:
