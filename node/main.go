@@ -38,6 +38,10 @@ type Service struct {
 	Routes func(n *Node, mux *http.ServeMux)
 	// ChangedRoutes is [Config.ChangedRoutes].
 	ChangedRoutes map[string]string
+	// Configure may change the configuration, for example to set a store, a tracer or a hook. It is called once, after the
+	// settings and the fields above have been applied. An error ends the program. Main closes [Config.Store] when the
+	// node has stopped. Default: none.
+	Configure func(*Config) error
 }
 
 // Main runs a service as the whole program. It reads the settings with [LoadConfig], serves until
@@ -49,9 +53,9 @@ type Service struct {
 //
 // Unless GOMEMLIMIT is set, Main sets the runtime's memory limit to 90% of the container's.
 //
-// For other flags, a store or a custom server, use [New] with [Node.Run] or [Node.Serve].
+// For other flags or a custom server, use [New] with [Node.Run] or [Node.Serve].
 func Main(s Service) {
-	if err := s.run(); err != nil && !errors.Is(err, flag.ErrHelp) {
+	if err := s.run(os.Args[1:]); err != nil && !errors.Is(err, flag.ErrHelp) {
 		// The process must exit even if stderr is stalled.
 		stderr, queue := logqueue.NewWriter(os.Stderr, func(io.Writer) slog.Handler { return slog.DiscardHandler })
 		fmt.Fprintf(stderr, "%s: %v\n", cmp.Or(s.App, os.Args[0]), err)
@@ -60,10 +64,14 @@ func Main(s Service) {
 	}
 }
 
-func (s *Service) run() error {
-	cfg, err := s.config(os.Args[1:], os.Environ())
+func (s *Service) run(args []string) (err error) {
+	cfg, err := s.config(args, os.Environ())
 	if err != nil {
 		return err
+	}
+
+	if cfg.Store != nil {
+		defer func() { err = errors.Join(err, cfg.Store.Close()) }()
 	}
 
 	ctx, stop := Signals(context.Background()) //nolint:forbidigo // Main acts as the program's main function
@@ -110,5 +118,13 @@ func (s *Service) config(args, environ []string) (Config, error) {
 		cfg.Admin = mainAdmin
 	}
 
-	return cfg, err
+	if err != nil || s.Configure == nil {
+		return cfg, err
+	}
+
+	if err := s.Configure(&cfg); err != nil {
+		return cfg, fmt.Errorf("Service.Configure: %w", err)
+	}
+
+	return cfg, nil
 }

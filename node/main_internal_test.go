@@ -1,6 +1,13 @@
 package node
 
-import "testing"
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/memstore"
+)
 
 func TestMainServesAdminOnlyAtTheDefaultBind(t *testing.T) {
 	t.Parallel()
@@ -36,6 +43,42 @@ func TestRoutesMoveOnlyIfTheGatewayHasTheirAddress(t *testing.T) {
 	} {
 		if got := defaultRoutesAddr(gateway); got != want {
 			t.Errorf("beside the gateway %q, the routes are at %s, want %s", gateway, got, want)
+		}
+	}
+}
+
+func TestConfigureHasTheLastWord(t *testing.T) {
+	t.Parallel()
+
+	db := memstore.New(memstore.Config{}).Open()
+	s := Service{App: "pages", Configure: func(c *Config) error {
+		if c.App != "pages" || c.Mirrors != 1 {
+			t.Errorf("Configure got the app %q and %d mirrors, want pages and 1", c.App, c.Mirrors)
+		}
+
+		c.Store, c.Mirrors = db, 2
+
+		return nil
+	}}
+
+	if err := s.run([]string{"--cookie-file=cookie", "--mirrors=1"}); err == nil || !strings.Contains(err.Error(), "mirrors 2") {
+		t.Errorf("got %v, want a refusal of the changed setting", err)
+	}
+
+	if _, err := db.Cluster(t.Context()); !errors.Is(err, store.ErrUnavailable) {
+		t.Errorf("the store answers with %v, want it closed", err)
+	}
+}
+
+func TestConfigureFails(t *testing.T) {
+	t.Parallel()
+
+	failure := errors.New("no database")
+	s := Service{App: "pages", Configure: func(*Config) error { return failure }}
+
+	for flag, called := range map[string]bool{"--mirrors=1": true, "--mirrors=many": false} {
+		if err := s.run([]string{"--cookie-file=cookie", flag}); err == nil || errors.Is(err, failure) != called {
+			t.Errorf("%s: got %v; want the error of Configure: %t", flag, err, called)
 		}
 	}
 }
