@@ -81,7 +81,7 @@ func TestClientsArePassedToAndFromSegue050(t *testing.T) {
 func TestRefusalsStandBesideSegue060(t *testing.T) {
 	t.Parallel()
 
-	older := builtAt(t, "c5ac86af")
+	older := builtAt(t, fleettest.Released(t)[5])
 
 	for ours, programs := range map[string][2]string{newRelease: {older, current(t)}, oldRelease: {current(t), older}} {
 		t.Run("this version runs "+ours, func(t *testing.T) {
