@@ -3,6 +3,7 @@ package node_test
 import (
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -97,7 +98,7 @@ func TestOversizedProcessWaitsForAHigherLimit(t *testing.T) {
 
 		c.awaitHealth(admin.Degraded, "scroll/long: its state of 2 MiB", "raise the memory limit")
 
-		_, err := node.Call[recitation](c.ctx, n.Node, "scroll/long", inscription{Lines: 1})
+		_, err := node.Call[recitation](c.ctx, n.Node, "scroll/long", inscription{Lines: 1, Bytes: 1})
 		fails(t, err, segue.ErrMemoryLimit, "scroll/long", "too large")
 
 		if got := c.linesOf(n, "long"); got != 4 {
@@ -148,6 +149,61 @@ func TestOversizedProcessIsWritableUnlessItGrows(t *testing.T) {
 
 		c.erase(n, "a", 5)
 		c.inscribe(n, "a", line)
+		c.awaitHealth(admin.Healthy)
+	})
+}
+
+// A handler that was refused for adding can still trim: at once for another form of its message, and later by itself.
+func TestOneHandlerAddsAndTrims(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type edit struct{ Add, Keep int }
+
+		var expired atomic.Bool
+
+		cfg := scrollConfig(node.On("edit", func(_ *node.Turn, s *scroll, m edit) (struct{}, error) {
+			if m.Keep > 0 || expired.Load() {
+				s.Lines = slices.Clone(s.Lines[:m.Keep])
+			}
+
+			s.Lines = append(s.Lines, strings.Repeat("x", m.Add))
+
+			return struct{}{}, nil
+		}))
+		cfg.Memory = func() (used, limit uint64) { return 0, 20 << 20 }
+		c := newNodes(t, cfg)
+		c.ctx = t.Context() // without a deadline
+		n, add := c.Node(0), edit{Add: 10 << 10}
+
+		fill := func() {
+			var err error
+			for i := 0; i < 300 && err == nil; i++ {
+				_, err = node.Call[struct{}](c.ctx, n.Node, "scroll/a", add)
+			}
+
+			fails(t, err, segue.ErrMemoryLimit, "too large")
+		}
+
+		fill()
+		mustCall[struct{}](t, n, "scroll/a", edit{Keep: 10})
+		fill()
+
+		before := c.linesOf(n, "a")
+
+		for range 20 {
+			c.Advance(time.Minute)
+			fill()
+		}
+
+		if grown := c.linesOf(n, "a") - before; grown == 0 || grown > before/32 {
+			t.Errorf("further tries have added %d lines to %d, want a few", grown, before)
+		}
+
+		mustCall[struct{}](t, n, "scroll/a", edit{Keep: 10})
+		fill()
+		expired.Store(true)
+		c.Advance(time.Minute)
+		mustCall[struct{}](t, n, "scroll/a", add)
 		c.awaitHealth(admin.Healthy)
 	})
 }

@@ -84,8 +84,8 @@ func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
 	}
 
 	if exact {
-		g = g.next(x.Message(), w.Size, limit)
-		w.Grows = g.Added[g.Writer] > handlerAllowance
+		g = g.next(writerOf(x), w.Size, limit)
+		w.Grows = g.refuses(l.Unwritable.refusedFor(x))
 	}
 
 	if w.Large(limit) {
@@ -95,6 +95,10 @@ func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
 	if err == nil {
 		l.record(x, w, limit)
 		g.save(&x.Content)
+
+		if g.Added[g.Writer] > handlerAllowance {
+			l.Unwritable.retried(x)
+		}
 
 		if g.Writer != "" {
 			x.Unweighed = 0

@@ -35,6 +35,7 @@ type refusedWrite struct {
 	version uint64
 	at      time.Time
 	logged  atomic.Bool
+	since   atomic.Pointer[time.Time] // the first refusal at any version, or the last write of a refused handler
 }
 
 // sizeOf returns the size of a process, if it is unchanged since a refusal.
@@ -47,8 +48,25 @@ func (u *Unwritable) sizeOf(x host.Process) (memlimit.Size, bool) {
 	return memlimit.Size{}, false
 }
 
+// refusedFor returns how long writes to a process have been refused.
+func (u *Unwritable) refusedFor(x host.Process) time.Duration {
+	if value, ok := u.all.Load(x.Addr); ok {
+		return time.Since(*value.(*refusedWrite).since.Load())
+	}
+
+	return 0
+}
+
+// retried starts that time again.
+func (u *Unwritable) retried(x host.Process) {
+	if value, ok := u.all.Load(x.Addr); ok {
+		value.(*refusedWrite).since.Store(new(time.Now()))
+	}
+}
+
 func (u *Unwritable) add(x host.Process, w memlimit.LargeWrite) {
 	next := &refusedWrite{LargeWrite: w, shard: x.Shard(), version: x.Effect.Ver, at: time.Now()}
+	next.since.Store(new(next.at))
 
 	value, _ := u.all.Load(x.Addr)
 	if last, ok := value.(*refusedWrite); ok {
@@ -57,6 +75,7 @@ func (u *Unwritable) add(x host.Process, w memlimit.LargeWrite) {
 		}
 
 		next.logged.Store(last.logged.Load())
+		next.since.Store(last.since.Load())
 	}
 
 	u.all.Store(x.Addr, next)
