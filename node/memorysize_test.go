@@ -231,6 +231,8 @@ func TestLargeProcessNeedsRoomForItsCopies(t *testing.T) {
 
 		c.inscribe(n, "a", inscription{Lines: 6, Bytes: 1 << 20})
 		c.inscribe(n, "a", inscription{})
+		mib.Store(70) // as if the copies of that write were not collected yet
+		c.inscribe(n, "a", inscription{})
 		mib.Store(84)
 
 		_, err := node.Call[recitation](c.ctx, n.Node, "scroll/a", inscription{Lines: 1})

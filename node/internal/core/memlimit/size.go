@@ -10,7 +10,7 @@ const (
 	// A write to a mirrored or stored process makes this many copies of the state outside containers: a snapshot, the
 	// encoding, the record and its frames, and a buffer that is growing.
 	writeCopies = 5
-	// Only this many must fit for an oversized process: each is so large that the runtime collects the earlier ones meanwhile.
+	// Only this many must fit, and are reserved for an oversized process: the runtime collects the earlier ones meanwhile.
 	liveCopies = 3
 	// A backup makes this many copies of the whole encoded state.
 	wholeCopies = 3
@@ -69,7 +69,8 @@ func (w LargeWrite) need(limit uint64) int64 {
 func (w LargeWrite) Check(u Usage, reserved int64) error {
 	const remedy = `raise the memory limit, trim the process, replace it with "segue processes put", or delete it`
 
-	switch need := w.need(u.Limit); {
+	// The usage may still include copies of the previous write, which are garbage by now.
+	switch need := min(w.need(u.Limit), int64(liveCopies*w.Root)); {
 	case w.Grows && w.Oversized(u.Limit):
 		return segue.FromCode(segue.ErrMemoryLimit.Code(), fmt.Sprintf(
 			"its state of %d MiB is too large to keep growing within a memory limit of %d MiB; %s", w.Heap>>20, u.Limit>>20, remedy))
