@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	releaseVariable = "OVERLOAD_RELEASE"
-	mirrorsVariable = "OVERLOAD_MIRRORS"
+	releaseVariable   = "OVERLOAD_RELEASE"
+	mirrorsVariable   = "OVERLOAD_MIRRORS"
+	unlimitedVariable = "OVERLOAD_UNLIMITED" // hides the memory limit from the governor
 
 	firstRelease    = "1.0.0"
 	checkingRelease = "1.0.1" // adds an invariant, and so decodes every state that it receives
@@ -97,14 +98,30 @@ func serve() error {
 		mirrors = node.Mirrors(1)
 	}
 
-	node.Main(node.Service{App: "orders", Release: os.Getenv(releaseVariable), Kinds: []node.Kind{
+	shops := new(shops)
+	service := node.Service{App: "orders", Release: os.Getenv(releaseVariable), Kinds: []node.Kind{
 		cruncherKind(),
 		node.NewKind(schema.MustDefine[order]("order", 1, checks...), mirrors, node.On("fill", fill), node.On("announce", announce),
 			node.Query("count", func(_ *node.Turn, o *order, _ struct{}) (count, error) { return count{o.Writes}, nil })),
 		node.NewKind(schema.MustDefine[printer]("printer", 1), node.On("print", printNotice), node.On("work", work),
 			node.Query("count", func(_ *node.Turn, p *printer, _ struct{}) (count, error) { return count{p.Printed}, nil })),
 		journalKind(mirrors),
-	}})
+		shops.kind(),
+	}}
+
+	if os.Getenv("HTTP_ADDR") != "" {
+		service.Routes = shops.routes
+	}
+
+	if os.Getenv(unlimitedVariable) == "true" {
+		service.Configure = func(c *node.Config) error {
+			c.Memory = func() (used, limit uint64) { return 0, 0 }
+
+			return nil
+		}
+	}
+
+	node.Main(service)
 
 	return nil
 }

@@ -34,12 +34,12 @@ type strained struct {
 	keys    int // crunchers that are in use
 }
 
-func newStrained(tb testing.TB) *strained {
+func newStrained(tb testing.TB, env ...string) *strained {
 	tb.Helper()
 
 	s := &strained{world: emptyWorld(tb, 3), disks: slowsync.New(tb)}
 	s.fleet.Latency = &s.network
-	s.env, s.flags = []string{s.disks.Env()}, []string{"--production", "--durability=async"}
+	s.env, s.flags = append(env, s.disks.Env()), []string{"--production", "--durability=async"}
 	s.form()
 	s.create(strainedOrders, shape{})
 	s.awaitMirrors()
@@ -157,7 +157,8 @@ func TestBusyOrSlowNodesKeepTheirLeases(t *testing.T) {
 		burst = 12 * time.Second
 	)
 
-	s, r := newStrained(t), rand.New(rand.NewPCG(*seed, 1))
+	procs := [...]int{2, 16}[*seed%2] // with more than the quota, the queue forms in the kernel
+	s, r := newStrained(t, fmt.Sprint("GOMAXPROCS=", procs)), rand.New(rand.NewPCG(*seed, 1))
 	millicores := 250 + r.IntN(150)
 	syncTime := time.Duration(300+r.IntN(1200)) * time.Millisecond
 	roundTrip := time.Duration(5+r.IntN(55)) * time.Millisecond
