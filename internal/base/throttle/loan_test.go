@@ -12,7 +12,8 @@ func TestLentSlotIsReclaimedBeforeNewWork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := throttle.NewSlots(1, func() {})
-		loan, started, resumed := throttle.Loan{Slots: s}, 0, make(chan struct{}, 1)
+		loan := throttle.Loan{Slots: s}
+		started, resumed := 0, make(chan struct{}, 1)
 
 		for range 3 {
 			s.Enter(func() bool {

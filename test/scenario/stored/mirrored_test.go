@@ -26,7 +26,8 @@ func (m mirroredCluster) start(c *testcluster.Cluster, root string, outage bool)
 	for _, name := range mirroredHosts {
 		cfg := service(outage)
 		cfg.Name, cfg.DataDir = name, filepath.Join(root, name)
-		cfg.Mirrors, cfg.Checkpoint, cfg.Durability = 1, true, m.durability
+		cfg.Mirrors, cfg.Checkpoint = 1, true
+		cfg.Durability = m.durability
 		cfg.Expect = len(mirroredHosts)
 
 		for _, seed := range mirroredHosts {

@@ -158,7 +158,8 @@ func (r *regulator) try(f *function) {
 	}
 
 	t.readings++
-	t.limit, t.held, t.delay = max(t.limit, f.limit), max(t.held, f.Held), max(t.delay, r.lasting)
+	t.limit, t.held = max(t.limit, f.limit), max(t.held, f.Held)
+	t.delay = max(t.delay, r.lasting)
 
 	if f.due(drainReadings) && f.Held > r.floor() && (r.suspect(f) || r.cleared > maxPresumed) {
 		t.draining = true

@@ -74,7 +74,8 @@ func (s *scheduler) step() {
 
 // regulate takes readings as [runqueue.Meter] does, and has p act on them.
 func (s *scheduler) regulate(p *Processors) {
-	began, before, done := s.now, len(s.queue), false
+	began, before := s.now, len(s.queue)
+	done := false
 
 	s.probed = func() {
 		if done {
@@ -83,7 +84,8 @@ func (s *scheduler) regulate(p *Processors) {
 
 		r := &p.regulator
 		r.Runnable, r.Delay = min(before, len(s.queue))+min(before, 1), max(s.last, s.now-s.sent)
-		r.elapsed, r.watched, done = busyPause+s.now-began, busyPause+s.now-began, true
+		r.elapsed, r.watched = busyPause+s.now-began, busyPause+s.now-began
+		done = true
 
 		p.adjust()
 		s.after(busyPause, func() { s.regulate(p) })
@@ -138,17 +140,20 @@ func (c *client) offer() {
 }
 
 func (c *client) start() {
-	began, wait, left := c.s.now, time.Duration(float64(c.wait)*(0.5+c.rand.Float64())), 1+c.helpers
+	began, wait := c.s.now, time.Duration(float64(c.wait)*(0.5+c.rand.Float64()))
+	left := 1 + c.helpers
 
 	computed := func() {
-		if left--; left > 0 {
+		left--
+		if left > 0 {
 			return
 		}
 
 		c.took = append(c.took, c.s.now-began)
 		c.slots.Leave()
 
-		if c.open--; c.open == 0 && c.wave > 0 {
+		c.open--
+		if c.open == 0 && c.wave > 0 {
 			c.s.after(c.pause, c.offer)
 		}
 	}

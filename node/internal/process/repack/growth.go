@@ -117,7 +117,9 @@ func writerOf(x host.Process) string {
 // refuses reports whether g.Writer must be expected to enlarge the process, given how long growth has been refused.
 func (g growth) refuses(refused time.Duration) bool {
 	if added, known := g.Added[g.Writer]; known {
-		return added > handlerAllowance && (added > g.Ceiling/retrialFraction || refused < retrialAfter*time.Duration(added/handlerAllowance))
+		wait := retrialAfter * time.Duration(added/handlerAllowance)
+
+		return added > handlerAllowance && (added > g.Ceiling/retrialFraction || refused < wait)
 	}
 
 	handler, _, _ := strings.Cut(g.Writer, "\x00")
