@@ -49,6 +49,7 @@ func TestNodeWithAllFeaturesHasEveryDependency(t *testing.T) {
 		"routestats.Stats.IsProbe",     // set by Serve
 		"preflight.AnswersGuard.Check", // only without automatic rollouts
 		"durable.Policy.Passive",       // only with a shared store
+		"durable.Fitness.Missing",      // only without a required store
 	}
 
 	n, seen := newFullNode(t), map[reflect.Type]bool{}
