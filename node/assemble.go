@@ -156,12 +156,15 @@ func syncOf(cfg *Config) func(context.Context) error {
 }
 
 // drivesRollouts reports whether a node starts the rollout of its release.
-func (c Config) drivesRollouts() bool { return c.AutoRollout && len(c.Kinds) > 0 }
+func (c Config) drivesRollouts() bool {
+	return c.AutoRollout && len(c.Kinds) > 0 && c.missingStore() == nil
+}
 
 func (n *Node) storageConfig(shared *core.Config) *storage.Config {
 	cfg := &storage.Config{
 		Policy:         n.cfg.policy(),
 		Store:          n.cfg.Store,
+		Missing:        n.cfg.missingStore(),
 		Announces:      n.cfg.Durability != "",
 		Passivates:     n.cfg.PassivateAfter > 0 || shared.Memory.Usage().Limit > 0,
 		PassivateAfter: n.cfg.PassivateAfter,
@@ -184,7 +187,7 @@ func (n *Node) releaseConfig(s *storage.Subsystem) *release.Config {
 		HookTokenFile:       n.cfg.RolloutHooks.TokenFile,
 		Webhook:             n.cfg.webhook(),
 		Connections:         func() int { return n.connLimiter.Open() },
-		Stored:              release.Stored{Checkpointed: s.Restorer.Latest(), Refusal: s.Peers.Refusal},
+		Stored:              release.Stored{Checkpointed: s.Restorer.Latest(), Refusal: s.Peers.Refusal, Describe: s.Describe},
 	}
 
 	if n.cfg.drivesRollouts() {
@@ -196,7 +199,7 @@ func (n *Node) releaseConfig(s *storage.Subsystem) *release.Config {
 	}
 
 	if s.Writer != nil {
-		cfg.Stored.Versions, cfg.Stored.Describe = s.Writer.StoredVersions, s.Writer.Describe
+		cfg.Stored.Versions = s.Writer.StoredVersions
 	}
 
 	return cfg

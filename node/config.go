@@ -134,6 +134,9 @@ type Config struct {
 	// Store holds durable state. The caller closes it after the node has stopped. Default: an
 	// embedded store in DataDir.
 	Store store.Store
+	// RequireSharedStore keeps the node unready unless Store is a shared one, such as PostgreSQL. Set it where DataDir
+	// is deleted with the node. It has no effect on a node without kinds, or if [DurabilityOff] leaves no kind durable.
+	RequireSharedStore bool
 	// CookieFile is the path of the cluster's shared secret. It or Cookie is required.
 	CookieFile string
 	// Cookie is the secret itself. Unlike CookieFile, it cannot be rotated while the node runs.

@@ -59,6 +59,8 @@ func (d Durability) level() (handoff.Durability, error) {
 
 func durabilityFlags(c *Config, f *flag.FlagSet) {
 	f.StringVar((*string)(&c.Durability), "durability", "", "`level` of kinds that set none: off, async or sync (default: off)")
+	f.BoolVar(&c.RequireSharedStore, "require-shared-store", false,
+		"stay unready unless the program has opened a shared store, such as PostgreSQL")
 	f.DurationVar(&c.AsyncBound, "async-bound", DefaultAsyncBound, "`time` span of writes that a crash may lose with async durability")
 	f.DurationVar(&c.PassivateAfter, "passivate-after", 0,
 		"idle `time` after which a durable process leaves memory (default: only under memory pressure)")
@@ -84,6 +86,19 @@ func (c Config) policy() *durable.Policy {
 	}
 
 	return p
+}
+
+// missingStore returns why the node does not meet c.RequireSharedStore, or nil.
+func (c Config) missingStore() error {
+	switch storage := c.policy().Storage; {
+	case !c.RequireSharedStore, len(c.Kinds) == 0, storage == ownership.StorageShared:
+		return nil
+	case storage == ownership.StorageNone && c.Durability == DurabilityOff:
+		return nil
+	}
+
+	return errors.New("a shared store is required, but the program has opened no database; " +
+		"set Config.Store from pgstore.Open, with node.Main in Service.Configure, or " + c.terms().WithoutSharedStore())
 }
 
 // checkpointDir returns the directory to which a stop of all nodes writes a checkpoint. It is "" if the settings ask for

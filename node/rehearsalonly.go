@@ -12,7 +12,7 @@ func isolate(c *Config) {
 	}
 
 	c.Cluster, c.Release = rehearsalCluster, c.rehearsalOnly
-	c.Store = nil
+	c.Store, c.RequireSharedStore = nil, false
 	c.Mirrors = 0
 	c.Takeover = ""
 	c.NotifySocket = ""

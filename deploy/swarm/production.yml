@@ -7,7 +7,7 @@ services:
     environment:
       SEGUE_PRODUCTION: "true"
       # Swarm replaces a crashed task by a new one, without its data, so neither a checkpoint nor the embedded
-      # store would be read again. To survive a crash of all tasks, use PostgreSQL.
+      # store would be read again. To survive a crash of all tasks, use PostgreSQL and SEGUE_REQUIRE_SHARED_STORE.
       SEGUE_CHECKPOINT: "false"
       SEGUE_GATEWAY_TOKEN_FILE: /run/secrets/gateway-token
     secrets:

@@ -110,5 +110,14 @@ func (t Terms) NoLeader() string {
 		t.kubectl("exec POD -- /segue raft recover") + ", or the same through a port-forward to 7950"
 }
 
+// WithoutSharedStore returns how to lift the requirement of a shared store.
+func (t Terms) WithoutSharedStore() string {
+	if !t.chart() {
+		return "remove --require-shared-store"
+	}
+
+	return "keep the state in the pods with the chart's settings.require-shared-store=false"
+}
+
 // SlowDisks explains an outage that slow writes to the Raft log prolong.
 const SlowDisks = "slow disks delay elections and takeovers; check the volumes of the data directories"

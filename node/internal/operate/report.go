@@ -18,12 +18,7 @@ func (s *Subsystem) Profile() ownership.Profile {
 	p.MemoryPercent = int(c.Memory.Level() / 10 * 10) // rounded, because each change is sent to the leader
 	c.Readiness.Describe(&p)
 	s.below.Release.Guard.Describe(&p)
-
-	if w := stored.Writer; w != nil {
-		w.Describe(&p)
-	}
-
-	stored.Fitness.Describe(&p)
+	stored.Describe(&p)
 
 	u := s.below.Process.Checker.Summary()
 	p.Unencodable, p.UnencodableExample = u.Count, u.Example

@@ -55,7 +55,7 @@ type Stored struct {
 	Checkpointed segue.Incarnation
 	// ColdStart is nil if the node has neither a store nor a [Config].Policy.
 	ColdStart preflight.ColdStart
-	// Versions and Describe are nil without a store. See [preflight.Config].
+	// Versions is nil without a store. See [preflight.Config].
 	Versions func(context.Context, segue.ShardID, func(segue.Address, schema.Version)) error
 	Describe func(*ownership.Profile)
 	Refusal  func(t *ownership.Table, from, to *ownership.Member) error

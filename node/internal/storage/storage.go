@@ -23,6 +23,8 @@ type Config struct {
 	Policy *durable.Policy
 	// Store replaces the embedded store; optional.
 	Store store.Store
+	// Missing is set if the node lacks a store that its deployment requires; see [durable.Fitness].
+	Missing error
 	// Announces is set if the node tells its peers its policy even without a store.
 	Announces bool
 	// Passivates is set if durable processes may leave memory, which idle ones do after PassivateAfter.
@@ -60,8 +62,12 @@ func New(cfg *Config, checkpoints *checkpoint.Dir, c *core.Subsystem, p *process
 	}
 
 	s.Peers.Introduced(c.Cluster.ID(), cfg.Introduce(map[string][]byte{}))
-	s.Fitness = &durable.Fitness{Cluster: c.Cluster, Peers: s.Peers}
+	s.Fitness = &durable.Fitness{Cluster: c.Cluster, Peers: s.Peers, Missing: cfg.Missing}
 	s.addCopies(checkpoints, c, p)
+
+	if cfg.Missing != nil {
+		c.Log.Error("this node stays unready", "reason", cfg.Missing)
+	}
 
 	if target != nil {
 		s.addWriter(cfg, target, c, p)

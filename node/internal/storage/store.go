@@ -62,6 +62,15 @@ func (s *Subsystem) checkOwner() error {
 	return s.Writer.Open(context.Background()) //nolint:forbidigo // New has no context, and reads only the local disk
 }
 
+// Describe adds to the node's profile whether it can store more state.
+func (s *Subsystem) Describe(p *ownership.Profile) {
+	if s.Writer != nil {
+		s.Writer.Describe(p)
+	}
+
+	s.Fitness.Describe(p)
+}
+
 // DurableKinds returns whether each kind is stored, or nil without a store.
 func (s *Subsystem) DurableKinds() map[string]bool {
 	if s.Policy.Storage == ownership.StorageNone {

@@ -141,3 +141,85 @@ func TestChangeOfStoreThatCannotWorkIsRefused(t *testing.T) {
 		})
 	}
 }
+
+const storeRequired = "a shared store is required"
+
+func TestReleaseWithoutItsRequiredStoreIsRefused(t *testing.T) {
+	for _, durability := range []node.Durability{"", node.DurabilityAsync} {
+		synctest.Test(t, func(t *testing.T) {
+			s, cfg := newSite(t, true), release("1.0.0")
+			cfg.Durability, cfg.DataDir = durability, t.TempDir()
+			first := s.Start(cfg)
+			add(t, first, "k", 1)
+
+			cfg.Release, cfg.DataDir = "1.0.1", t.TempDir()
+			cfg.RequireSharedStore, cfg.AutoRollout = true, true
+			wantUnready(s, s.Launch(cfg), storeRequired)
+			wantPlanRefusal(s, "1.0.1", storeRequired)
+			add(t, first, "k", 2)
+		})
+	}
+}
+
+func TestNodeThatStoresNothingNeedsNoSharedStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, cfg := newSite(t, true), release("1.0.0")
+		cfg.Durability, cfg.RequireSharedStore = node.DurabilityOff, true
+		add(t, s.Start(cfg), "k", 1)
+
+		cfg.Durability, cfg.Kinds = "", nil
+		s.Start(cfg)
+	})
+}
+
+// A node without its required store may come to own all shards. A corrected release then takes them by an automatic rollout.
+func TestRequiredStoreIsAddedLater(t *testing.T) {
+	for _, way := range []string{"new cluster", "restart", "last resort"} {
+		t.Run(way, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, cfg := newSite(t, true), release("1.0.0")
+				cfg.Durability, cfg.DataDir = node.DurabilityAsync, t.TempDir()
+				cfg.AutoRollout, cfg.PassivateAfter = true, time.Second
+				cfg.Name = "first"
+
+				var (
+					first  *seguetest.Node
+					writes int64
+				)
+
+				if way != "new cluster" {
+					first, writes = s.Start(cfg), 1
+					eachKey(func(key string) { add(t, first, key, 1) })
+					s.Advance(10 * time.Second)
+				}
+
+				if way == "restart" {
+					s.Stop(first)
+				} else {
+					cfg.Name, cfg.DataDir = "second", t.TempDir()
+				}
+
+				cfg.Release, cfg.RequireSharedStore = "1.0.1", true
+				unfixed := s.Launch(cfg)
+				s.Advance(10 * time.Second)
+
+				if way == "last resort" {
+					s.Stop(first)
+				}
+
+				wantUnready(s, unfixed, storeRequired)
+
+				cfg = release("2.0.0")
+				cfg.RequireSharedStore, cfg.AutoRollout = true, true
+				cfg.Rollout = node.RolloutPolicy{StageTime: time.Second, Bake: time.Second}
+				fixed := s.start(cfg)
+				s.Stop(unfixed)
+				s.Kill(fixed)
+
+				n := s.start(cfg) // a new cluster, with nothing but the database
+				eachKey(func(key string) { add(t, n, key, writes+1) })
+				s.wantNoLosses()
+			})
+		})
+	}
+}

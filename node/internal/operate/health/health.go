@@ -89,7 +89,7 @@ func (h *Checker) ReadyForHandoff() []httpapi.Check {
 }
 
 func (h *Checker) compatible() httpapi.Check {
-	err := h.Readiness.Err()
+	err := cmp.Or(h.Fitness.Missing, h.Readiness.Err()) // "segue wait" takes a failure of this check as final
 
 	return httpapi.Check{Name: "compatible", Err: err, Pending: errors.As(err, new(readiness.PendingError))}
 }

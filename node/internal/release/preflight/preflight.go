@@ -53,7 +53,7 @@ type Config struct {
 	// store.
 	StoredVersions func(ctx context.Context, shard segue.ShardID, found func(segue.Address, schema.Version)) error
 
-	// DescribeStore adds the present health of this node's store to a profile. It is nil without a store.
+	// DescribeStore adds the present health of this node's store to a profile.
 	DescribeStore func(*ownership.Profile)
 
 	// StoreRefusal returns why durable state must not go from one member to another.

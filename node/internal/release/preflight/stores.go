@@ -19,9 +19,7 @@ const OpStore = peer.Op[struct{}, StoreResponse](peer.MethodStore)
 // ServeStore answers whether this node can use its store.
 func (pf *Checker) ServeStore(context.Context, *struct{}) (*StoreResponse, error) {
 	var p ownership.Profile
-	if pf.DescribeStore != nil {
-		pf.DescribeStore(&p)
-	}
+	pf.DescribeStore(&p)
 
 	return &StoreResponse{Unusable: unusable(&p)}, nil
 }

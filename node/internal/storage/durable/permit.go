@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -115,12 +116,18 @@ func (w *Writer) Permit(ctx context.Context, to handoff.Peer) error {
 type Fitness struct {
 	Cluster *cluster.Cluster
 	Peers   *Peers
+	// Missing is set if the node lacks a store that its deployment requires. The node is then never fit. It still resumes
+	// its own shards, and takes those that no other node can, so that a corrected release finds them.
+	Missing error
 
 	fit atomic.Bool // never reset: owners that join later must not take a serving node out of service
 }
 
-// Err returns the refusal of an owner, or nil. A node that has shards of its own to resume is fit.
-func (f *Fitness) Err() (refusal error) {
+// Err returns why the node is not fit, or nil.
+func (f *Fitness) Err() error { return cmp.Or(f.Missing, f.refused()) }
+
+// refused returns the refusal of an owner, or nil. None applies to a node that has shards of its own to resume.
+func (f *Fitness) refused() (refusal error) {
 	if f.fit.Load() {
 		return nil
 	}
