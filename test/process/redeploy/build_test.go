@@ -91,7 +91,7 @@ func (b build) path(t *testing.T, name string) string {
 		}
 
 		if b == current {
-			packages = append(packages, testdata+"/flawed")
+			packages = append(packages, testdata+"/flawed", testdata+"/configured")
 		}
 
 		fleettest.Run(t, fleet.Build(source, dir, packages...))

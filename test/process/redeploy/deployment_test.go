@@ -22,6 +22,7 @@ type deployment struct {
 	t         *testing.T
 	fleet     *fleettest.Fleet
 	flags     []string
+	env       []string
 	allocated int // pods
 
 	mu      sync.Mutex // guards the field below
@@ -33,6 +34,7 @@ type pod struct {
 	*fleet.Node
 
 	flags   []string
+	env     []string
 	started time.Time
 }
 
@@ -75,6 +77,17 @@ func (d *deployment) allocate(n int) []*pod {
 
 // start runs a program in each pod and adds the pods to the load balancer once they are ready.
 func (d *deployment) start(program string, pods []*pod) {
+	d.launch(program, pods)
+	d.awaitReady(pods)
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.serving = append(d.serving, pods...)
+}
+
+// launch runs a program in each pod, and does not wait.
+func (d *deployment) launch(program string, pods []*pod) {
 	var seeds []string
 	for _, p := range append(d.pods(), pods...) {
 		seeds = append(seeds, p.Addrs.Gossip)
@@ -86,16 +99,9 @@ func (d *deployment) start(program string, pods []*pod) {
 	}
 
 	for _, p := range pods {
-		p.flags = flags
+		p.flags, p.env = flags, d.env
 		p.run(d.t, program)
 	}
-
-	d.awaitReady(pods)
-
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	d.serving = append(d.serving, pods...)
 }
 
 func (d *deployment) awaitReady(pods []*pod) {
@@ -120,7 +126,7 @@ func (p *pod) run(t *testing.T, program string) {
 	t.Helper()
 
 	args := append([]string{program, "--shards", "16", "--drain-timeout", "60s", "--log-format", "text"}, p.flags...)
-	fleettest.Must(t, p.Start(fleet.Command{Args: args}))
+	fleettest.Must(t, p.Start(fleet.Command{Args: args, Env: p.env}))
 	p.started = time.Now()
 }
 
