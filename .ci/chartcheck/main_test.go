@@ -257,6 +257,10 @@ func TestEnvironment(t *testing.T) {
 		{"postgres.enabled=true", false, "shop", "SEGUE_DURABILITY", "sync"},
 		{"postgres.enabled=true,settings.durability=async", false, "shop", "SEGUE_DURABILITY", "async"},
 		{"postgres.enabled=true", false, "shop", "DATABASE_URL", "database-url"},
+		{"postgres.enabled=true", true, "shop", "SEGUE_REQUIRE_SHARED_STORE", "true"},
+		{"postgres.enabled=true,settings.require-shared-store=false", true, "shop", "SEGUE_REQUIRE_SHARED_STORE", "false"},
+		{"postgres.enabled=true,keepers.replicas=3", false, "shop-keeper", "SEGUE_REQUIRE_SHARED_STORE", ""},
+		{"env[0].name=DATABASE_URL,env[0].value=own", false, "shop", "SEGUE_REQUIRE_SHARED_STORE", ""},
 		{"memory=1Gi", false, "shop", "GOMEMLIMIT", ""}, // a fixed value would outlast a resize of the pod
 		{"settings.rollout-gates={errors}", false, "shop", "SEGUE_ROLLOUT_RESOURCES", "true"},
 		{"settings.rollout-stages={10,100}", false, "shop", "SEGUE_ROLLOUT_STAGES", "10,100"},
@@ -285,6 +289,8 @@ func TestInvalidValues(t *testing.T) {
 		"releases={1.0,1-0}":                                             "give one a revision",
 		"replicas=1":                                                     "at least 3 replicas",
 		"memory=1G":                                                      "memory",
+		"cpuLimit=1Gi":                                                   "cpuLimit",
+		"ephemeralStorage=2GB":                                           "ephemeralStorage",
 		"maxSurge=0":                                                     "maxSurge",
 		"maxSurge=0%":                                                    "maxSurge",
 		"keepers.replicas=2":                                             "keepers/replicas",
@@ -325,5 +331,22 @@ func TestAutoscaledWithoutZones(t *testing.T) {
 
 	if spread := d.Spec.Template.Spec.TopologySpreadConstraints; len(spread) != 1 || spread[0].TopologyKey != core.LabelHostname {
 		t.Errorf("pods are spread by %v, want machines only", spread)
+	}
+}
+
+func TestResourcesAndPriority(t *testing.T) {
+	const all = "cpuLimit=2,ephemeralStorage=2Gi,priorityClassName=high,keepers.cpuLimit=500m"
+
+	for _, tt := range []struct{ values, workload, cpu, storage, class string }{
+		{"", "shop", "0", "0", ""},
+		{all, "shop", "2", "2Gi", "high"},
+		{all, "shop-keeper", "500m", "0", "high"},
+	} {
+		spec := pods(render(t, false, "keepers.replicas=3", tt.values))[tt.workload].Spec
+
+		r := spec.Containers[0].Resources
+		if r.Limits.Cpu().String() != tt.cpu || r.Requests.StorageEphemeral().String() != tt.storage || spec.PriorityClassName != tt.class {
+			t.Errorf("got %v and the class %q, want %+v", r, spec.PriorityClassName, tt)
+		}
 	}
 }

@@ -20,7 +20,8 @@ replicas: 3
 # the install, each upgrade keeps the running number; see docs/guides/chart-upgrades.md.
 autoscaled: false
 
-# The service's own ports. Each is added to the pods, the Service and the network policy.
+# The service's own ports. Each is added to the pods, the Service and the network policy. The Routes of
+# node.Main need no entry: they are at the Service's port 8000; see docs/guides/deploy-kubernetes.md.
 ports: []
 # - {name: web, containerPort: 8000, port: 8000}
 
@@ -31,7 +32,8 @@ gateway:
   token: true
 
 # Durability in PostgreSQL, with the level sync unless settings has another. The service opens the
-# connection string in this variable with pgstore. After the loss of all pods, the cluster forms again.
+# connection string in this variable with pgstore, and stays unready if it does not. After the loss of
+# all pods, the cluster forms again.
 postgres:
   enabled: false
   variable: DATABASE_URL
@@ -83,6 +85,13 @@ terminationGracePeriodSeconds: 390
 # GOMEMLIMIT from it, also after a resize; before Segue 0.5.0, set that in env. Whole Mi or Gi.
 memory: 256Mi
 cpu: 250m
+# At least cpu. Default: no limit.
+cpuLimit: ""
+# The request of ephemeral-storage, such as 2Gi, for the store and the Raft log in the pod's emptyDir.
+# It is no limit, because Kubernetes evicts a pod above its limit without time for a handoff.
+ephemeralStorage: ""
+# An existing PriorityClass for all pods, so that others are preempted and evicted first.
+priorityClassName: ""
 
 # Failure domain of all pods. Default: the pod's topology.kubernetes.io/zone label, which
 # Kubernetes copies from its node since 1.35.
@@ -107,6 +116,8 @@ keepers:
   command: [/segue, keeper]
   memory: 128Mi
   cpu: 50m
+  cpuLimit: ""
+  ephemeralStorage: ""
   storage: 1Gi
   storageClassName: ""
 

@@ -6,7 +6,7 @@
 // cgroups and files are removed when it ends or is killed. Several runs can share a host.
 //
 // The package contains only tests, behind the build tag kubernetes. They need Linux, root, and the Debian packages
-// busybox-static, containerd, containernetworking-plugins, iproute2, nftables, postgresql and runc.
+// busybox-static, containerd, containernetworking-plugins, curl, iproute2, nftables, postgresql and runc.
 //
 //	make kubernetes                   # all tests
 //	make kubernetes TESTS=GoodDeploy  # those that match

@@ -2,12 +2,17 @@
 
 package kubernetes_test
 
-import "testing"
+import (
+	"slices"
+	"testing"
+
+	"github.com/segue-cluster/segue/admin"
+)
 
 func TestPostgres(t *testing.T) {
 	t.Parallel()
 
-	_, dsn := startPostgres(t)
+	dsn := startPostgres(t)
 
 	i := newInstallation(t)
 	i.createSecret("database-url=" + dsn)
@@ -33,6 +38,45 @@ func TestPostgres(t *testing.T) {
 		t.Errorf("want a new cluster on the data of %s, got %s with the store %+v", id, s.ID, s.Store)
 	}
 
+	tr.verify()
+}
+
+// An installation of Segue 0.6.0 whose service never opened its database keeps every write on its way there.
+func TestIgnoredDatabase(t *testing.T) {
+	const ignoring = "0.9.1"
+
+	formerChart := buildFormer(t, "c5ac86af", ignoring) // before the other tests begin, whose pods the compiler would starve
+
+	t.Parallel()
+
+	dsn := startPostgres(t)
+
+	i := newInstallation(t)
+	i.createSecret("database-url=" + dsn)
+	i.helm(slices.Concat([]string{"install", app, formerChart}, testValues, []string{
+		"--set", "postgres.enabled=true,postgres.variable=IGNORED,settings.passivate-after=1s,image.tag=" + ignoring,
+	})...)
+	i.awaitDeploy(ignoring) // Kubernetes would remove pods that are not available yet before the rejected ones
+
+	tr, serving := i.write(), i.pods()
+
+	i.upgrade(first)
+	i.awaitFailure(exitRejected, "a shared store is required")
+
+	i.upgrade(second, "--set", "postgres.variable=DATABASE_URL,settings.rollout-stage-time=1h")
+	i.await("the first stage is in the database", func() error { return i.rolloutIs(second, admin.Gating) })
+	i.helm("rollback", app)
+	i.await("the rollout is undone", func() error { return i.rolloutIs(second, admin.RolledBack) })
+	i.requireUntouched(serving)
+
+	i.kubectl("create", "priorityclass", i.namespace, "--value=1")
+	i.upgrade(third, "--set", "postgres.variable=DATABASE_URL,cpuLimit=1,ephemeralStorage=1Mi,priorityClassName="+i.namespace)
+	i.awaitDeploy(third)
+	tr.verifyFlawless()
+	tr.start()
+
+	i.loseAllPods()
+	i.awaitSettled(third)
 	tr.verify()
 }
 

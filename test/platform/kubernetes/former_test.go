@@ -11,7 +11,7 @@ import (
 const formerCommit = "a39bc219"
 
 func TestFormerRelease(t *testing.T) {
-	formerChart := buildFormer(t, formerCommit) // before the other tests begin, whose pods the compiler would starve
+	formerChart := buildFormer(t, formerCommit, former) // before the other tests begin, whose pods the compiler would starve
 
 	t.Parallel()
 

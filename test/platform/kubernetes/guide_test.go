@@ -3,21 +3,31 @@
 package kubernetes_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// TestGuide runs all shell blocks of the guide as they are, and so with the chart's defaults. It supplies the images,
-// the clients, and the loss from which the guide recovers.
+// TestGuide runs all shell blocks of the guide as they are, and so with the chart's defaults. It supplies the images
+// of examples/minimal, the clients, and the loss from which the guide recovers.
 func TestGuide(t *testing.T) {
+	importGuideImages(t) // before the other tests begin, whose pods the compiler would starve
+
 	t.Parallel()
 
 	i, scripts := newInstallation(t), guideScripts(t)
@@ -34,29 +44,34 @@ func TestGuide(t *testing.T) {
 		return i.run("bash", "-euo", "pipefail", "-c", `trap 'jobs -p | xargs -r kill 2>/dev/null || true' EXIT`+"\n"+script)
 	}
 
-	importGuideImages(t)
 	fleettest.Must(t, os.Symlink(filepath.Join(root, "deploy"), filepath.Join(i.dir, "deploy")))
 	follow("Install")
 
-	// The backup has all writes of these clients, and none of the later ones.
-	saved := i.write()
-	saved.verifyFlawless()
+	if out := follow("Call it"); !slices.Contains(strings.Split(out, "\n"), "1") {
+		t.Errorf("the route has not counted one visit:\n%s", out)
+	}
+
+	// The backup has the first two visits of each page, and none of the later ones.
+	pages := i.pages()
+	fleettest.Must(t, pages.visitAll(1))
+	fleettest.Must(t, pages.visitAll(2))
 
 	if out := follow("Look at it"); !strings.Contains(out, "HEALTHY") {
 		t.Errorf("the status is not healthy:\n%s", out)
 	}
 
-	tr := i.write()
+	stop := pages.keepVisiting(t, 3)
+	defer stop()
 
 	follow("Deploy")
 	i.requireOnly(second)
 	follow("Roll back")
 	i.requireOnly(first)
-	tr.verifyFlawless()
+	stop()
 
 	i.loseAllPods()
 	follow("Recover")
-	saved.verifyFlawless()
+	fleettest.Must(t, pages.visitAll(3))
 
 	if len(scripts) > 0 {
 		t.Errorf("the commands under %q were not run", slices.Sorted(maps.Keys(scripts)))
@@ -86,17 +101,81 @@ func guideScripts(t *testing.T) map[string]string {
 func importGuideImages(t *testing.T) {
 	t.Helper()
 
+	program := filepath.Join(t.TempDir(), "shop")
+	fleettest.Must(t, buildProgram(root, "./examples/minimal", program))
+
 	configs := map[string]string{}
 	for _, release := range []string{first, second} {
-		configs["example.com/shop:"+release] = fmt.Sprintf(`"Entrypoint": ["/service"], "Env": ["RELEASE=%s"]`, release)
+		configs["example.com/shop:"+release] = `"Entrypoint": ["/shop"]`
 	}
 
 	a, path := newArchive(), filepath.Join(t.TempDir(), "images.tar")
 
-	fleettest.Must(t, a.add(configs, filepath.Join(bin, "service")))
+	fleettest.Must(t, a.add(configs, program))
 	fleettest.Must(t, a.write(path))
 
 	for _, m := range shared.machines {
 		fleettest.Must(t, m.importImages(path))
+	}
+}
+
+// A pageClient calls examples/minimal through the Service. It sends each request once, on a new connection.
+type pageClient struct{ ip, token string }
+
+func (i *installation) pages() pageClient {
+	ip, token := i.clientService()
+
+	return pageClient{ip: ip, token: token}
+}
+
+// visitAll visits each page, and checks its count. It alternates between the service's route and the gateway.
+func (c pageClient) visitAll(count int) error {
+	client := &http.Client{Timeout: visitTimeout, Transport: podClient.Transport}
+
+	for page := range campaignCount {
+		url, want := fmt.Sprintf("http://%s/pages/p%d", net.JoinHostPort(c.ip, "8000"), page), fmt.Sprint(count)
+
+		var headers []string
+
+		if (page+count)%2 == 0 {
+			url, want = fmt.Sprintf("http://%s/v1/call/page/p%d/visit", c.ip, page), fmt.Sprintf(`{"Count":%d}`, count)
+			headers = []string{"Content-Type", "application/json", "Authorization", "Bearer " + c.token}
+		}
+
+		r, err := fleet.Post(context.Background(), client, url, `{"Count":1}`, headers...)
+		if got := strings.TrimSpace(string(r.Body)); err != nil || got != want {
+			return errors.Join(err, fmt.Errorf("%s answers %q, want %q", url, got, want))
+		}
+
+		time.Sleep(visitPause / 2) // paces the client
+	}
+
+	return nil
+}
+
+// keepVisiting repeats visitAll from a count on. The last round begins after the call of stop.
+func (c pageClient) keepVisiting(t *testing.T, from int) (stop func()) {
+	t.Helper()
+
+	var (
+		visiting sync.WaitGroup
+		stopped  atomic.Bool
+	)
+
+	visiting.Go(func() {
+		for count, last := from, false; !last; count++ {
+			last = stopped.Load()
+
+			if err := c.visitAll(count); err != nil {
+				t.Error(err)
+
+				return
+			}
+		}
+	})
+
+	return func() {
+		stopped.Store(true)
+		visiting.Wait()
 	}
 }

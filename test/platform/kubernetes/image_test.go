@@ -66,15 +66,15 @@ func buildImages() error {
 	return a.write(imageArchive)
 }
 
-// buildFormer gives the shared machines the image with the tag former, built from a released commit. It returns the
+// buildFormer gives the shared machines an image with the tag, built from a released commit. It returns the
 // chart of that commit.
-func buildFormer(t *testing.T, commit string) string {
+func buildFormer(t *testing.T, commit, tag string) string {
 	t.Helper()
 
 	source, programs := fleettest.Checkout(t, commit, "test/platform/kubernetes/testdata"), t.TempDir()
 	a, path := newArchive(), filepath.Join(programs, "images.tar")
 
-	fleettest.Must(t, a.addService(source, programs, map[string]string{former: ""}))
+	fleettest.Must(t, a.addService(source, programs, map[string]string{tag: ""}))
 	fleettest.Must(t, a.write(path))
 
 	for _, m := range shared.machines {
@@ -97,11 +97,7 @@ func (a *archive) addService(source, programs string, faultByRelease map[string]
 	service, cli := filepath.Join(programs, "service"), filepath.Join(programs, "segue")
 
 	for program, target := range map[string]string{service: "test/platform/kubernetes/testdata/service/main.go", cli: "./cmd/segue"} {
-		_, err := fleet.Output(context.Background(), fleet.Command{
-			Dir: source, Env: []string{"CGO_ENABLED=0"},
-			Args: []string{"go", "build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", program, target},
-		})
-		if err != nil {
+		if err := buildProgram(source, target, program); err != nil {
 			return err
 		}
 	}
@@ -113,6 +109,16 @@ func (a *archive) addService(source, programs string, faultByRelease map[string]
 	}
 
 	return a.add(configs, service, cli)
+}
+
+// buildProgram builds a target in the directory source for an image.
+func buildProgram(source, target, program string) error {
+	_, err := fleet.Output(context.Background(), fleet.Command{
+		Dir: source, Env: []string{"CGO_ENABLED=0"},
+		Args: []string{"go", "build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", program, target},
+	})
+
+	return err
 }
 
 // add adds images that have the same programs in their root directory. The map configs gives the JSON fields of each image's

@@ -99,7 +99,7 @@ func checkHost() error {
 
 	for program, debian := range map[string]string{
 		"busybox": "busybox-static", "containerd": "containerd", "ctr": "containerd", "ip": "iproute2", "nft": "nftables",
-		"runc": "runc", cniPlugins + "/bridge": "containernetworking-plugins",
+		"curl": "curl", "runc": "runc", cniPlugins + "/bridge": "containernetworking-plugins",
 	} {
 		if _, err := exec.LookPath(program); err != nil {
 			errs = append(errs, fmt.Errorf("%s is not installed (on Debian: apt-get install %s)", program, debian))

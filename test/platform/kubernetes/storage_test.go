@@ -43,8 +43,8 @@ spec:
 	return class
 }
 
-// startPostgres starts a server beside the control plane, and returns it with the connection string for pods.
-func startPostgres(t *testing.T) (*pgtest.Server, string) {
+// startPostgres starts a server beside the control plane, and returns the connection string for pods.
+func startPostgres(t *testing.T) string {
 	t.Helper()
 
 	server := pgtest.Start(t)
@@ -59,7 +59,7 @@ func startPostgres(t *testing.T) (*pgtest.Server, string) {
 		}
 	}()
 
-	return server, strings.Replace(server.DSN, server.Addr, ln.Addr().String(), 1)
+	return strings.Replace(server.DSN, server.Addr, ln.Addr().String(), 1)
 }
 
 func forward(t *testing.T, outer net.Conn, addr string) {

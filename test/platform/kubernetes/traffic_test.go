@@ -79,15 +79,10 @@ func (i *installation) write() *traffic {
 func (i *installation) openCampaigns(onFailure func(error)) *traffic {
 	i.t.Helper()
 
-	service, err := get[struct{ Spec struct{ ClusterIP string } }](i.t.Context(), i.path("services/"+app))
-	fleettest.Must(i.t, err)
-
-	secret, err := get[struct{ Data map[string][]byte }](i.t.Context(), i.path("secrets/"+app))
-	fleettest.Must(i.t, err)
-
+	ip, token := i.clientService()
 	tr := &traffic{
 		i: i, pause: 4 * time.Second, campaigns: workload.Campaigns(campaignCount),
-		addr: net.JoinHostPort(service.Spec.ClusterIP, "80"), token: strings.TrimSpace(string(secret.Data["gateway-token"])),
+		addr: net.JoinHostPort(ip, "80"), token: token,
 	}
 
 	// The keys are unique, so that an installation can have several traffics.
@@ -108,6 +103,19 @@ func (i *installation) openCampaigns(onFailure func(error)) *traffic {
 	fleettest.Must(i.t, tr.Open(i.t.Context(), tr.campaigns))
 
 	return tr
+}
+
+// clientService returns the address of the client Service, and the gateway's token.
+func (i *installation) clientService() (ip, token string) {
+	i.t.Helper()
+
+	service, err := get[struct{ Spec struct{ ClusterIP string } }](i.t.Context(), i.path("services/"+app))
+	fleettest.Must(i.t, err)
+
+	secret, err := get[struct{ Data map[string][]byte }](i.t.Context(), i.path("secrets/"+app))
+	fleettest.Must(i.t, err)
+
+	return service.Spec.ClusterIP, strings.TrimSpace(string(secret.Data["gateway-token"]))
 }
 
 // start starts both clients, and waits until the workload has written. It may be called again after stop.

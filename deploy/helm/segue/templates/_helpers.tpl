@@ -144,6 +144,16 @@ Service must be their seed, and no state may outlive the pods, except in the dat
 {{- $_ := set $taken (toString .containerPort) .name -}}
 {{- $_ := set $taken (printf "%v of the Service" .port) .name -}}
 {{- end -}}
+{{- /*
+Beside the gateway, node.Main serves its Routes at 7952. Without the gateway, an installation may have them on
+loopback or on a port of its own, so only one that is new or has published them gets the port.
+*/ -}}
+{{- $new := and .Release.IsInstall (not $ports) (lookup "v1" "ConfigMap" .Release.Namespace "") -}}
+{{- $published := lookup "v1" "Service" .Release.Namespace (include "segue.name" .) | dig "spec" "ports" (list) | toJson | contains `"routes"` -}}
+{{- $free := not (or (hasKey $taken "7952") (hasKey $taken "8000 of the Service") (has "routes" (values $taken))) -}}
+{{- if and $free (or .Values.gateway.enabled (and (not $ports) (or $new $published))) -}}
+{{- $ports = append $ports (dict "name" "routes" "containerPort" 7952 "port" 8000) -}}
+{{- end -}}
 {{- toJson $ports -}}
 {{- end -}}
 
@@ -160,7 +170,7 @@ Service must be their seed, and no state may outlive the pods, except in the dat
 
 {{/*
 The pod template of a workload. It takes root, component ("service" or "keeper"), labels (of the
-selector), image, memory, cpu, workload (its name), settings and env.
+selector), image, resources (values with memory and cpu), workload (its name), settings and env.
 */}}
 {{- define "segue.pod" -}}
 {{- $values := .root.Values -}}
@@ -171,7 +181,10 @@ selector), image, memory, cpu, workload (its name), settings and env.
 {{- if $gateway }}{{ $_ := set $fixed "gateway" "0.0.0.0:8080" }}{{ end -}}
 {{- $settings := dict "admin" "127.0.0.1:7950" "join" (printf "%s-nodes:7946" $name) "cookie-file" "/run/segue/cookie" -}}
 {{- if and $gateway $values.gateway.token }}{{ $_ := set $settings "gateway-token-file" "/run/segue/gateway-token" }}{{ end -}}
-{{- if and $service $values.postgres.enabled }}{{ $_ := set $settings "durability" "sync" }}{{ end -}}
+{{- if and $service $values.postgres.enabled -}}
+{{- $_ := set $settings "durability" "sync" -}}
+{{- $_ := set $settings "require-shared-store" true -}}
+{{- end -}}
 {{- /* A StatefulSet starts no replacement before its pod has stopped. */ -}}
 {{- if and $service (not $values.persistence.enabled) }}{{ $_ := set $settings "successor-wait" "2m" }}{{ end -}}
 {{- if and $service (include "segue.production" .root) -}}
@@ -213,7 +226,7 @@ spec:
   # A Service named "segue" would otherwise add variables that look like settings.
   enableServiceLinks: false
   automountServiceAccountToken: {{ not (empty $values.serviceAccountName) }}
-  {{- range $field := list "serviceAccountName" "imagePullSecrets" "nodeSelector" "tolerations" }}
+  {{- range $field := list "serviceAccountName" "priorityClassName" "imagePullSecrets" "nodeSelector" "tolerations" }}
   {{- with get $values $field }}
   {{ $field }}: {{ toJson . }}
   {{- end }}
@@ -282,6 +295,9 @@ spec:
         - name: {{ $values.postgres.variable }}
           valueFrom: {secretKeyRef: {name: {{ default $name $values.secretName | quote }}, key: {{ quote $values.postgres.secretKey }}}}
         {{- end }}
+        {{- if and $service (not $gateway) (contains `"containerPort":7952` (include "segue.ports" .root)) (not (contains `"HTTP_ADDR"` (toJson .env))) }}
+        - {name: HTTP_ADDR, value: "0.0.0.0:7952"}
+        {{- end }}
         {{- range .env }}
         - {{ toJson . }}
         {{- end }}
@@ -316,8 +332,17 @@ spec:
           sleep: {seconds: 5}
       {{- end }}
       resources:
-        requests: {cpu: {{ quote .cpu }}, memory: {{ .memory }}}
-        limits: {memory: {{ .memory }}}
+        requests:
+          cpu: {{ quote .resources.cpu }}
+          memory: {{ .resources.memory }}
+          {{- with .resources.ephemeralStorage }}
+          ephemeral-storage: {{ quote . }}
+          {{- end }}
+        limits:
+          memory: {{ .resources.memory }}
+          {{- with .resources.cpuLimit }}
+          cpu: {{ quote . }}
+          {{- end }}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

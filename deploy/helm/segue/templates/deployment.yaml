@@ -39,13 +39,18 @@ spec:
     # An old pod stops only after a new one can take its state.
     rollingUpdate: {maxSurge: {{ toJson $.Values.maxSurge }}, maxUnavailable: 0}
   {{- end }}
+  {{- $pod := include "segue.pod" (dict
+    "root" $ "component" "service" "labels" $w.labels "image" (printf "%s:%s" $.Values.image.repository $w.tag)
+    "resources" $.Values "workload" $w.name "settings" $w.settings "env" $w.env) }}
   {{- /* A restart beside another release would move shards without a rollout, so the pods of an earlier chart stay as they are. */}}
-  {{- if and $live (gt (len (default (list) $.Values.releases)) 1) (not (contains "SEGUE_FORM_AGAIN" (toJson $live.spec.template))) }}
+  {{- $earlier := false }}
+  {{- range $added := list "SEGUE_FORM_AGAIN" "SEGUE_REQUIRE_SHARED_STORE" `"routes"` }}
+  {{- if and $live (contains $added $pod) (not (contains $added (toJson $live.spec.template))) }}{{ $earlier = true }}{{ end }}
+  {{- end }}
+  {{- if and $earlier (gt (len (default (list) $.Values.releases)) 1) }}
   template: {{ toJson $live.spec.template }}
   {{- else }}
   template:
-    {{- include "segue.pod" (dict
-      "root" $ "component" "service" "labels" $w.labels "image" (printf "%s:%s" $.Values.image.repository $w.tag)
-      "memory" $.Values.memory "cpu" $.Values.cpu "workload" $w.name "settings" $w.settings "env" $w.env) | nindent 4 }}
+    {{- $pod | nindent 4 }}
   {{- end }}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
     matchLabels: {{ toJson $labels }}
   template:
     {{- include "segue.pod" (dict
-      "root" $ "component" "keeper" "labels" $labels "memory" .memory "cpu" .cpu
+      "root" $ "component" "keeper" "labels" $labels "resources" .
       "image" (default (printf "%s:%s" $.Values.image.repository $.Values.image.tag) .image)
       "workload" (printf "%s-keeper" $name)
       "settings" (pick $.Values.settings "shards" "voters" "failover-after" "fence-after" "balance-after" "ignore-silent-seeds" "log-level" "log-format")) | nindent 4 }}
