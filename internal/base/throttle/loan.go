@@ -26,6 +26,7 @@ func (l *Loan) Lend() {
 
 	if !l.lent && !l.ended {
 		l.lent = true
+		l.Slots.loans.Add(-1)
 		l.Slots.Leave()
 	}
 }
@@ -50,9 +51,18 @@ func (l *Loan) Reclaim() {
 	defer l.mu.Unlock()
 
 	if l.due() {
-		l.lent = false
+		l.settle()
 	} else {
 		l.Slots.Leave()
+	}
+}
+
+// settle records that the holder has its slot again.
+func (l *Loan) settle() {
+	l.lent = false
+
+	if l.Slots.loans.Add(1) == 1 || l.Slots.free.Load() <= 0 {
+		l.Slots.serve()
 	}
 }
 
@@ -63,9 +73,10 @@ func (l *Loan) End() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.lent && l.Slots.free.Add(-1) <= 0 {
-		l.Slots.serve()
+	if l.lent {
+		l.Slots.free.Add(-1)
+		l.settle()
 	}
 
-	l.lent, l.ended = false, true
+	l.ended = true
 }

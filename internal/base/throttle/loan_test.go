@@ -46,6 +46,33 @@ func TestLentSlotIsReclaimedBeforeNewWork(t *testing.T) {
 	})
 }
 
+func TestLoansBoundNewWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var group sync.WaitGroup
+		defer group.Wait()
+
+		s, replied := throttle.NewSlots(1, func() {}), make(chan struct{})
+		defer close(replied)
+
+		for range 100 {
+			group.Go(func() {
+				s.Do(nil, func() {
+					loan := throttle.Loan{Slots: s}
+					loan.Lend()
+					<-replied
+					loan.Reclaim()
+				})
+			})
+			synctest.Wait()
+		}
+
+		if u := s.Use(); u.Lent != throttle.LoansPerSlot || u.Held != 0 {
+			t.Errorf("Use() = %+v, want %d loans and a free slot", u, throttle.LoansPerSlot)
+		}
+	})
+}
+
 func TestOverlappingLoansLeakNoSlot(t *testing.T) {
 	t.Parallel()
 
@@ -63,7 +90,15 @@ func TestOverlappingLoansLeakNoSlot(t *testing.T) {
 					loan.Lend()
 					defer loan.Reclaim()
 
-					s.Do(nil, func() {})
+					entered := make(chan bool, 1)
+
+					s.EnterAhead(func() bool {
+						close(entered)
+
+						return true
+					})
+					<-entered
+					s.Leave()
 				}
 
 				for range i % 4 { // these may outlast the holder
@@ -77,7 +112,7 @@ func TestOverlappingLoansLeakNoSlot(t *testing.T) {
 
 	group.Wait()
 
-	if u := s.Use(); u.Held != 0 || u.Waiting != 0 {
+	if u := s.Use(); u.Held != 0 || u.Waiting != 0 || u.Lent != 0 {
 		t.Errorf("Use() = %+v, want no holder and no waiter", u)
 	}
 }

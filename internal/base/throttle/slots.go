@@ -12,6 +12,10 @@ import (
 // alone, an overloaded handler would serve only callers that are about to leave.
 const newestPerSkip = 8
 
+// LoansPerSlot bounds the holders that have lent their slots. Beyond it only continuations begin, because all of them
+// will need a slot again.
+const LoansPerSlot = 4
+
 // A Waiter is offered a slot. It returns false if it no longer needs one; otherwise [Slots.Leave] must follow.
 type Waiter func() bool
 
@@ -21,6 +25,7 @@ type Slots struct {
 	// spares lets each processor keep one unused slot while free is positive, so that short runs write no shared word.
 	// Whoever finds free exhausted after changing either calls serve, which takes the spares back.
 	spares *percpu.Values[atomic.Bool]
+	loans  atomic.Int64 // how many more holders may lend their slots before new work waits
 	queued func()
 	closed chan struct{}
 
@@ -35,6 +40,7 @@ type Slots struct {
 // A Use is a reading of [Slots].
 type Use struct {
 	Limit, Held, Waiting int
+	Lent                 int    // holders that have lent their slots, and are not counted in Held
 	Served               uint64 // waiters that were offered a slot so far
 }
 
@@ -50,7 +56,7 @@ func NewSlots(limit int, queued func()) *Slots {
 func (s *Slots) TryEnter() bool {
 	for {
 		free := s.free.Load()
-		if free <= 0 {
+		if free <= 0 || s.loans.Load() <= 0 {
 			return false
 		}
 
@@ -133,6 +139,7 @@ func (s *Slots) await(enter func(Waiter), cancel <-chan struct{}) bool {
 func (s *Slots) SetLimit(limit int) {
 	s.mu.Lock()
 	s.free.Add(int64(limit - s.limit))
+	s.loans.Add(LoansPerSlot * int64(limit-s.limit))
 	s.limit = limit
 	s.mu.Unlock()
 
@@ -156,6 +163,7 @@ func (s *Slots) Use() Use {
 	defer s.mu.Unlock()
 
 	u := Use{Limit: s.limit, Held: s.held(), Waiting: s.waiters(), Served: s.served}
+	u.Lent = int(LoansPerSlot*int64(s.limit) - s.loans.Load())
 
 	for spare := range s.spares.All() {
 		if spare.Load() && u.Held > 0 {
@@ -201,7 +209,7 @@ func (s *Slots) next() (w Waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.waiters() == 0 || s.held() >= s.limit {
+	if s.waiters() == 0 || s.held() >= s.limit || (len(s.ahead) == 0 && s.loans.Load() <= 0) {
 		return nil
 	}
 
