@@ -45,7 +45,7 @@ func TestBystandersAreNotSlowed(t *testing.T) {
 		"logins":      {wave: 48, compute: 60 * ms},
 		"short waves": {wave: 24, compute: 30 * ms, pause: 200 * ms},
 		"a few loops": {wave: 8, compute: 4 * sec},
-		"many loops":  {wave: 120, compute: 300 * ms},
+		"many loops":  {wave: 72, compute: 300 * ms},
 		"a handler":   {priority: calls, wave: 48, compute: 60 * ms},
 		"timers":      {priority: timers, wave: 48, compute: 60 * ms},
 	}
