@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/base/percpu"
 )
@@ -24,7 +25,7 @@ type Slots struct {
 	free atomic.Int64 // the limit, less the holders, the waiters and the spares
 	// spares lets each processor keep one unused slot while free is positive, so that short runs write no shared word.
 	// Whoever finds free exhausted after changing either calls serve, which takes the spares back.
-	spares *percpu.Values[atomic.Bool]
+	spares *percpu.Values[spare]
 	loans  atomic.Int64 // how many more holders may lend their slots before new work waits
 	queued func()
 	closed chan struct{}
@@ -35,18 +36,29 @@ type Slots struct {
 	ahead   []Waiter // served before waiting, in order of arrival
 	served  uint64   // waiters that were offered a slot
 	newest  int      // how many waiters are still to be taken from the back
+	reserve int
+	rate    float64 // of Leave, in about the last second
+	rated   time.Time
+}
+
+// A spare is set while a processor keeps a slot.
+type spare struct {
+	atomic.Bool
+
+	left atomic.Int64 // calls of Leave that the rate does not include yet
 }
 
 // A Use is a reading of [Slots].
 type Use struct {
 	Limit, Held, Waiting int
-	Lent                 int    // holders that have lent their slots, and are not counted in Held
-	Served               uint64 // waiters that were offered a slot so far
+	Rate                 float64 // how many slots were freed in about the last second
+	Lent                 int     // holders that have lent their slots, and are not counted in Held
+	Served               uint64  // waiters that were offered a slot so far
 }
 
 // NewSlots returns a semaphore that calls queued whenever its queue ceases to be empty. That function must not block.
 func NewSlots(limit int, queued func()) *Slots {
-	s := &Slots{spares: percpu.New[atomic.Bool](), queued: queued, closed: make(chan struct{})}
+	s := &Slots{spares: percpu.New[spare](), queued: queued, closed: make(chan struct{})}
 	s.SetLimit(limit)
 
 	return s
@@ -96,7 +108,10 @@ func (s *Slots) enqueue(queue *[]Waiter, w Waiter) {
 
 // Leave frees a slot.
 func (s *Slots) Leave() {
-	if s.free.Load() > 0 && !s.spares.Mine().Swap(true) {
+	mine := s.spares.Mine()
+	mine.left.Add(1)
+
+	if s.free.Load() > 0 && !mine.Swap(true) {
 		if s.free.Load() <= 0 {
 			s.serve()
 		}
@@ -146,6 +161,35 @@ func (s *Slots) SetLimit(limit int) {
 	s.serve()
 }
 
+// SetReserve lets waiters exceed the limit, up to the given number of holders, while that many leave in a second. Work that
+// slows down thus loses the reserve by itself, however late the limit is adjusted.
+func (s *Slots) SetReserve(holders int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.reserve = holders
+}
+
+func (s *Slots) full() bool {
+	held := s.held()
+
+	return held >= s.limit && (held >= s.reserve || float64(held) >= s.currentRate())
+}
+
+func (s *Slots) currentRate() float64 {
+	now := time.Now()
+	kept := math.Exp(-now.Sub(s.rated).Seconds())
+	s.rate, s.rated = kept*s.rate, now
+
+	for spare := range s.spares.All() {
+		if spare.left.Load() > 0 {
+			s.rate += float64(spare.left.Swap(0))
+		}
+	}
+
+	return s.rate
+}
+
 // Close drops the waiters, ends the waits of [Slots.Do] and lifts the limit. It may be called once.
 func (s *Slots) Close() {
 	s.mu.Lock()
@@ -162,7 +206,7 @@ func (s *Slots) Use() Use {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	u := Use{Limit: s.limit, Held: s.held(), Waiting: s.waiters(), Served: s.served}
+	u := Use{Limit: s.limit, Held: s.held(), Waiting: s.waiters(), Served: s.served, Rate: s.currentRate()}
 	u.Lent = int(LoansPerSlot*int64(s.limit) - s.loans.Load())
 
 	for spare := range s.spares.All() {
@@ -209,7 +253,7 @@ func (s *Slots) next() (w Waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.waiters() == 0 || s.held() >= s.limit || (len(s.ahead) == 0 && s.loans.Load() <= 0) {
+	if s.waiters() == 0 || s.full() || (len(s.ahead) == 0 && s.loans.Load() <= 0) {
 		return nil
 	}
 

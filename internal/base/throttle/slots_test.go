@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/base/throttle"
 )
@@ -46,6 +47,40 @@ func TestOrderOfWaiters(t *testing.T) {
 		if !slices.Equal(got, want) || !s.TryEnter() {
 			t.Errorf("with %d expired: served %v and left %+v, want %v and a free slot", expired, got, s.Use(), want)
 		}
+	}
+}
+
+func TestReserveFollowsTheRate(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		reserve, ended, want int
+		pause                time.Duration
+	}{
+		"no reserve":  {ended: 30, want: 2},
+		"fast":        {reserve: 20, ended: 30, want: 20},
+		"slow":        {reserve: 20, ended: 10, want: 10},
+		"slowed down": {reserve: 20, ended: 30, pause: 5 * time.Second, want: 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := throttle.NewSlots(2, func() {})
+			s.SetReserve(c.reserve)
+
+			for range c.ended {
+				s.Do(nil, func() {})
+			}
+
+			s.Use()
+			time.Sleep(c.pause)
+
+			for range 50 {
+				s.Enter(func() bool { return true })
+			}
+
+			if got := s.Use(); got.Held != c.want || got.Waiting != 50-c.want {
+				t.Errorf("%s: got %+v, want %d holders of 50", name, got, c.want)
+			}
+		})
 	}
 }
 

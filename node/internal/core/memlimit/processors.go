@@ -136,6 +136,7 @@ func (p *Processors) adjust() {
 	p.regulator.adjust()
 
 	for i, slots := range p.slots {
+		slots.SetReserve(p.regulator.functions[i].reserve())
 		slots.SetLimit(p.regulator.functions[i].allowed(p.regulator.floor()))
 	}
 }

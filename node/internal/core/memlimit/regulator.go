@@ -14,16 +14,18 @@ type Priority struct {
 	tolerated time.Duration // the scheduler's delay up to which the limit grows, and above which it shrinks
 	// doubling is about the time in which the limit can double. A run that waits for I/O and then computes shows its
 	// cost late, so the limit must not outrun that wait.
-	doubling    time.Duration
-	maxBaseline time.Duration // the most delay of other work that it is excused from; 0 for any
+	doubling time.Duration
+	// unproven is the largest baseline of a function whose runs may be expensive: one that is idle or sluggish, or computes.
+	unproven time.Duration
+	computes bool
 }
 
 // The priorities.
 var (
-	Awaited    = Priority{initial: 8, tolerated: 50 * time.Millisecond, doubling: 40 * time.Millisecond}
-	Background = Priority{initial: 1, tolerated: 10 * time.Millisecond, doubling: 80 * time.Millisecond}
+	Awaited    = Priority{initial: 8, tolerated: 50 * time.Millisecond, doubling: 40 * time.Millisecond, unproven: 200 * time.Millisecond}
+	Background = Priority{initial: 1, tolerated: 10 * time.Millisecond, doubling: 80 * time.Millisecond, unproven: 100 * time.Millisecond}
 	// Computation is the node's own background work, which is known to lengthen the queue.
-	Computation = Priority{initial: 1, tolerated: Background.tolerated, doubling: Background.doubling, maxBaseline: 250 * time.Millisecond}
+	Computation = Priority{initial: 1, tolerated: Background.tolerated, doubling: Background.doubling, unproven: Awaited.unproven, computes: true}
 )
 
 const (
@@ -38,8 +40,8 @@ const (
 	cutReadings = 2
 	// After this many, every suspect is drained, and after twice as many also cut.
 	drainReadings = 5
-	// A limit also grows to this multiple of the usual load, because the regulator itself may be late when other work fills the queue.
-	usualHeadroom = 16
+	// The reserve is this multiple of the usual load, because the regulator itself is late when other work fills the queue.
+	reserveFactor = 64
 	// A change in the queue shows reliably only after this many probes, each of which takes the queue's delay.
 	probes = 3
 	// A function has fallen behind if it has this many waiters for each run.
@@ -56,6 +58,7 @@ type regulator struct {
 	functions []function
 	delay     time.Duration // that of the reading, or 0 if it has no queue
 	lasting   time.Duration // the shorter of the last two such delays
+	peak      time.Duration // the longest such delay, which fades within [caution]
 	cleared   time.Duration // since a suspect was last held back
 }
 
@@ -65,11 +68,12 @@ type function struct {
 	throttle.Use
 	evidence
 
-	limit    int
-	credit   float64       // the fraction of a slot by which the limit has grown
-	cautious time.Duration // what is left of [caution]
-	stalled  int           // consecutive readings with waiters in which no run began or ended
-	trial    trial
+	limit      int
+	credit     float64       // the fraction of a slot by which the limit has grown
+	cautious   time.Duration // what is left of [caution]
+	recovering bool          // it has had waiters ever since a cut, and so grows slowly too
+	stalled    int           // consecutive readings with waiters in which no run began or ended
+	trial      trial
 }
 
 // A trial lasts while the queue is too long for a function. It is zero otherwise.
@@ -93,19 +97,29 @@ func (f *function) observe(u throttle.Use) {
 		f.stalled = 0
 	}
 
-	f.heldBefore, f.Use = f.Held, u
+	f.recovering = f.recovering && u.Waiting > 0
+	f.before, f.Use = f.Held+f.Waiting, u
 }
 
 // allowed returns how many runs may be under way until the next reading.
 func (f *function) allowed(floor int) int {
 	switch {
 	case f.stalled >= stalledReadings:
-		return f.Held + 1
+		return max(f.Held, f.Lent/throttle.LoansPerSlot) + 1
 	case f.trial.draining:
 		return floor
 	}
 
 	return f.limit
+}
+
+// reserve returns the argument of [throttle.Slots.SetReserve].
+func (f *function) reserve() int {
+	if f.cautious > 0 || f.trial.draining {
+		return 0
+	}
+
+	return int(reserveFactor * f.usual)
 }
 
 // floor is the limit that no strain lowers, so that no work starves.
@@ -130,6 +144,7 @@ func (r *regulator) adjust() {
 	}
 
 	r.delay, r.lasting = delay, min(r.delay, delay)
+	r.peak = max(r.delay, r.peak-time.Duration(float64(r.peak)*fraction(r.elapsed, caution)))
 	r.weigh()
 
 	for i := range r.functions {
@@ -164,6 +179,10 @@ func (r *regulator) try(f *function) {
 	if f.due(drainReadings) && f.Held > r.floor() && (r.suspect(f) || r.cleared > maxPresumed) {
 		t.draining = true
 
+		if f.sluggish { // its runs may have become expensive
+			f.baseline = 0
+		}
+
 		if f.due(2 * drainReadings) {
 			r.cut(f)
 		}
@@ -173,6 +192,10 @@ func (r *regulator) try(f *function) {
 // due reports whether a trial has lasted for so many readings. Beside other work, single probes vary widely, so a
 // function that keeps up with its load is given several.
 func (f *function) due(readings int) bool {
+	if f.sluggish && f.trial.delay > maxPresumed { // readings are rare by then
+		return true
+	}
+
 	return f.trial.readings >= readings && (f.trial.age >= probes*f.baseline || f.Waiting > behind*f.Held)
 }
 
@@ -185,18 +208,23 @@ func (f *function) fitting() int {
 // mostly block loses few slots.
 func (r *regulator) cut(f *function) {
 	f.limit = min(f.limit, max(f.fitting(), f.trial.held-r.excess(), r.floor()))
-	f.cautious = caution
+	f.cautious, f.recovering = caution, true
 }
 
 // grow raises a limit towards the demand.
 func (r *regulator) grow(f *function) {
-	demand := max(headroom*(f.Held+f.Waiting), int(usualHeadroom*f.usual), f.initial*r.Procs)
-	if demand <= f.limit {
+	demand := max(headroom*(f.Held+f.Lent+f.Waiting), f.initial*r.Procs)
+	// Many runs that usually wait may have begun to compute. The reserve serves them if they have not.
+	unusual := headroom*f.usual > float64(f.initial*r.Procs) && f.limit > int(headroom*f.usual)
+	// In a lull between two waves, runs that wait and then compute look cheap.
+	unclear := (r.delay > f.tolerated && !r.waits(f)) || (r.strained() && f.Rate < f.usualRate && f.turnover(f.limit) > maxTurnover)
+
+	if demand <= f.limit || (unusual && unclear) {
 		return
 	}
 
 	doubling := max(f.doubling, probes*r.delay)
-	if f.cautious > 0 {
+	if f.cautious > 0 || f.recovering {
 		doubling = max(doubling, cautiousDoubling)
 	}
 

@@ -9,12 +9,14 @@ import (
 )
 
 // typical returns the median of each result of [simulate] over several seeds.
-func typical(limited bool, loads []load) (median, longest time.Duration) {
+func typical(t *testing.T, limited bool, loads []load) (median, longest time.Duration) {
+	t.Helper()
+
 	const seeds = 9
 
 	var medians, longests [seeds]time.Duration
 	for seed := range uint64(seeds) {
-		medians[seed], longests[seed] = simulate(limited, seed, loads...)
+		medians[seed], longests[seed] = simulate(t, limited, seed, loads...)
 	}
 
 	slices.Sort(medians[:])
@@ -58,8 +60,8 @@ func TestBystandersAreNotSlowed(t *testing.T) {
 				cause.from, cause.pause = 4*sec, max(cause.pause, 5*ms)
 				all := append(slices.Clone(loads), cause)
 
-				median, longest := typical(true, all)
-				freeMedian, freeLongest := typical(false, all)
+				median, longest := typical(t, true, all)
+				freeMedian, freeLongest := typical(t, false, all)
 
 				if median > freeMedian*5/4 || longest > freeLongest+3*sec {
 					t.Errorf("the median is %v and the longest %v; without limits %v and %v", median, longest, freeMedian, freeLongest)
@@ -83,6 +85,8 @@ func TestCulpritsStayLimited(t *testing.T) {
 		"long helpers":      {{priority: calls, wave: 500, compute: 500 * ms, helpers: 3}},
 		"many helpers":      {{priority: timers, wave: 500, compute: 20 * ms, helpers: 15}},
 		"many long helpers": {{priority: timers, wave: 200, compute: 300 * ms, helpers: 15}},
+		"turns expensive":   {{priority: calls, rate: 400, wait: 300 * ms, compute: 20 * ms, cheap: 6 * sec}},
+		"after logins":      {{wave: 100, compute: 60 * ms, until: sec}, {priority: timers, wave: 2000, compute: 50 * ms, from: 8 * sec}},
 		"many handlers":     slices.Repeat([]load{{priority: calls, wave: 400, compute: 20 * ms}}, 6),
 		"many timers":       slices.Repeat([]load{{priority: timers, wave: 400, wait: 10 * ms, compute: 20 * ms}}, 6),
 		"both priorities":   {{priority: calls, wave: 1500, compute: 20 * ms}, {priority: timers, wave: 1500, compute: 20 * ms, from: sec}},
@@ -94,8 +98,8 @@ func TestCulpritsStayLimited(t *testing.T) {
 
 			all := append([]load{{rate: 20}}, loads...) // a heartbeat passes the queue twice
 
-			_, longest := typical(true, all)
-			_, free := simulate(false, 0, all...)
+			_, longest := typical(t, true, all)
+			_, free := simulate(t, false, 0, all...)
 
 			if longest > min(free/4, 3500*ms) {
 				t.Errorf("a heartbeat takes up to %v, and %v without limits", longest, free)

@@ -3,9 +3,12 @@
 package memlimit
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"sort"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/internal/base/runqueue"
@@ -59,6 +62,8 @@ func (s *scheduler) compute(d time.Duration, then func()) {
 
 func (s *scheduler) step() {
 	e := s.events[len(s.events)-1]
+	time.Sleep(e.at.Truncate(10*ms) - s.now.Truncate(10*ms)) // simulated, for the rates of the slots
+
 	s.events, s.now = s.events[:len(s.events)-1], e.at
 	e.do()
 
@@ -106,6 +111,8 @@ func (s *scheduler) regulate(p *Processors) {
 type load struct {
 	priority      Priority // zero for none
 	from          time.Duration
+	until         time.Duration // default: loadTime
+	cheap         time.Duration // runs that begin before this time do not compute
 	rate          int           // runs a second, whether or not earlier ones have ended
 	wave          int           // or runs that start together, once the previous ones have ended
 	pause         time.Duration // between waves
@@ -125,7 +132,7 @@ type client struct {
 }
 
 func (c *client) offer() {
-	if c.s.now > loadTime {
+	if c.s.now > cmp.Or(c.until, loadTime) {
 		return
 	}
 
@@ -141,7 +148,11 @@ func (c *client) offer() {
 
 func (c *client) start() {
 	began, wait := c.s.now, time.Duration(float64(c.wait)*(0.5+c.rand.Float64()))
-	left := 1 + c.helpers
+	left, cost := 1+c.helpers, c.compute
+
+	if began < c.cheap {
+		cost = 0
+	}
 
 	computed := func() {
 		left--
@@ -162,7 +173,7 @@ func (c *client) start() {
 	c.s.compute(0, func() {
 		c.slots.Enter(func() bool {
 			for range left {
-				c.s.after(wait, func() { c.s.compute(c.compute, computed) })
+				c.s.after(wait, func() { c.s.compute(cost, computed) })
 			}
 
 			return true
@@ -171,7 +182,14 @@ func (c *client) start() {
 }
 
 // simulate runs the loads together, and returns the times of the first.
-func simulate(limited bool, seed uint64, loads ...load) (median, longest time.Duration) {
+func simulate(t *testing.T, limited bool, seed uint64, loads ...load) (median, longest time.Duration) {
+	t.Helper()
+	synctest.Test(t, func(*testing.T) { median, longest = runLoads(limited, seed, loads) })
+
+	return median, longest
+}
+
+func runLoads(limited bool, seed uint64, loads []load) (median, longest time.Duration) {
 	var clients []*client
 
 	s := &scheduler{rand: rand.New(rand.NewPCG(seed, 1<<32))}
