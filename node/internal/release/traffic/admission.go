@@ -49,8 +49,7 @@ func trackAdmissions(server *http.Server) {
 // admit returns the TLS state that a request would have on a peer's server, or why it must not be passed there.
 func (s *Splitter) admit(w http.ResponseWriter, r *http.Request, l *outbound) (*tls.ConnectionState, error) {
 	switch wanted := l.terms.Security; {
-	case wanted == link.Unstated && s.tls != nil && (!l.back || securityOf(s.tls) == link.Authenticated):
-		// Plain HTTPS is still passed back, or a rejected upgrade would keep its clients.
+	case wanted == link.Unstated && s.tls != nil:
 		return nil, errUnstated
 	case r.TLS == nil && wanted >= link.Encrypted:
 		return nil, errPlaintext

@@ -135,6 +135,13 @@ func (v version) securePair(t *testing.T, old, next *tls.Config) *pair {
 	p := v.newPairWith(t, identify, next, func(s *httptest.Server) {
 		s.TLS, s.Config.ErrorLog = old, slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	})
+
+	return p.offerAll(t)
+}
+
+// offerAll gives every client to the new release, and waits for the answer to the offer.
+func (p *pair) offerAll(t *testing.T) *pair {
+	t.Helper()
 	p.share(100)
 
 	select {
@@ -193,7 +200,22 @@ func TestPassingNeitherAdmitsNorFailsAClient(t *testing.T) {
 
 		t.Run(old+" to Segue 0.5.0", func(t *testing.T) {
 			t.Parallel()
-			check(t, released, old, "open")
+
+			p := released.newPairWith(t, identify, nil, func(s *httptest.Server) {
+				s.TLS, s.Config.TLSConfig = servers[old], servers[old]
+				s.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+			}).offerAll(t)
+
+			for client, certificate := range clients {
+				want := alone[[2]string{old, client}]
+				if old == "plaintext" { // a TLS client stays, because that version may require a certificate without saying so
+					want.release = "new"
+				}
+
+				if got := visit(t, p.URL, certificate); got != want {
+					t.Errorf("%s got %+v, want %+v", client, got, want)
+				}
+			}
 		})
 		t.Run("Segue 0.5.0 to "+old, func(t *testing.T) {
 			t.Parallel()

@@ -127,7 +127,10 @@ func (v version) newPairWith(tb testing.TB, handler http.HandlerFunc, next *tls.
 		}
 	}()
 
-	p.Config.TLSConfig = p.TLS
+	if v == current { // otherwise the splitter passes TLS clients unchecked, as Segue 0.5.0 does
+		p.Config.TLSConfig = p.TLS
+	}
+
 	hijacked := hijack.NewTracker()
 	splitter := traffic.NewSplitter(tb.Context(), p.Config, p.Config.Handler, hijacked, traffic.Config{
 		Split: p.split, AssetPaths: []string{"/old/"}, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.NewTextHandler(p.logged, nil)),
@@ -170,7 +173,7 @@ func (p *pair) split() (split traffic.Split, changed <-chan struct{}) {
 	defer p.mu.Unlock()
 
 	split = traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Retries: true, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}
-	if p.version == released { // such a node gets TLS clients only if they are passed back
+	if p.version == released { // as in an upgrade of Segue, clients are passed back to that version
 		split.From, split.To = "new", "old"
 		split.Percent = 100 - p.percent
 	}

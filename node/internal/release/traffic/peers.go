@@ -41,7 +41,6 @@ type outbound struct {
 
 	peer     Peer
 	terms    link.Terms
-	back     bool           // as in the offer
 	refusal  sync.Once      // logs the first client that is not admitted
 	requests sync.WaitGroup // client requests in flight
 }
@@ -165,7 +164,7 @@ func (s *Splitter) use(ctx context.Context, l *outbound, back bool) error {
 			}
 
 			release := l.peer.Release
-			l.terms, l.back = terms, back
+			l.terms = terms
 			s.links[release] = append(s.links[release], l)
 			slices.SortFunc(s.links[release], func(a, b *outbound) int { return cmp.Compare(a.peer.Inc, b.peer.Inc) })
 			s.localPaths[release] = terms.LocalPaths
