@@ -229,8 +229,10 @@ type Config struct {
 	// handoffs. Default: none.
 	Tracer Tracer
 
-	// again repeats the [LoadConfig] call that made this Config, for a reload. It is nil for any other Config.
+	// again reads the settings of the [LoadConfig] call that made this Config, for a reload. It is nil for any other Config.
 	again func() (Config, error)
+	// loaded is the result of that call, without the program's changes.
+	loaded *Config
 
 	rehearsalOnly string         // the release name of a node that only rehearses a backup
 	level         *slog.LevelVar // the level of Logger

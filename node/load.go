@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -61,8 +62,19 @@ type settings struct {
 // uses this logger.
 //
 // On SIGHUP, a node with this configuration reads it again and applies the log level, the tokens
-// and the TLS certificate. The certificate is also reloaded when its files change.
+// and the TLS certificate. The certificate is also reloaded when its files change. A token that the
+// program has set or removed stays so.
 func LoadConfig(args, environ []string, output io.Writer) (Config, error) {
+	c, err := loadSettings(args, environ, output)
+	if errors.Is(err, flag.ErrHelp) {
+		return c, err
+	}
+
+	return c, errors.Join(err, c.validSecrets())
+}
+
+// loadSettings is [LoadConfig] without [Config.validSecrets], for callers that may still add secrets.
+func loadSettings(args, environ []string, output io.Writer) (Config, error) {
 	s := newSettings()
 
 	for _, kv := range environ {
@@ -81,10 +93,22 @@ func LoadConfig(args, environ []string, output io.Writer) (Config, error) {
 	}
 
 	errs := []error{err, s.readEnvironment(environ), s.readFile(), s.finish(output), s.resolveSecrets()}
-	errs = append(errs, s.cfg.settingsErrors()...)
-	s.cfg.again = func() (Config, error) { return LoadConfig(args, environ, output) }
+	s.cfg.again = func() (Config, error) { return loadSettings(args, environ, output) }
+	s.cfg.loaded = s.cfg.snapshot()
 
-	return s.cfg, errors.Join(errs...)
+	return s.cfg, errors.Join(append(errs, s.cfg.settingsErrors()...)...)
+}
+
+// snapshot returns a copy of c that has its own seeds and tokens.
+func (c Config) snapshot() *Config {
+	c.Join = slices.Clone(c.Join)
+
+	c.GatewayKindTokens = maps.Clone(c.GatewayKindTokens)
+	for token, kinds := range c.GatewayKindTokens {
+		c.GatewayKindTokens[token] = slices.Clone(kinds)
+	}
+
+	return &c
 }
 
 // newSettings defines the flags. See [settingKind] for the spellings that each accepts.

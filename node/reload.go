@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
@@ -35,7 +38,9 @@ func (n *Node) reloadOnHangup(ctx context.Context) error {
 // gateway token that is no longer set stays in force: turning authentication off requires a restart.
 func (n *Node) reload(ctx context.Context) {
 	c, err := n.cfg.again()
-	if err != nil {
+	keepOverrides(&c, &n.cfg)
+
+	if err := errors.Join(err, c.validSecrets()); err != nil {
 		n.log.ErrorContext(ctx, "invalid settings; keeping the previous ones", "err", err)
 
 		return
@@ -64,4 +69,37 @@ func (n *Node) reload(ctx context.Context) {
 	}
 
 	n.log.InfoContext(ctx, "reloaded log level, tokens and certificate", "level", c.level.Level().String())
+}
+
+// keepOverrides repeats in fresh the changes that the program has made to running, in the fields of [Config.validSecrets].
+func keepOverrides(fresh, running *Config) {
+	fields := func(c *Config) []*string {
+		return []*string{&c.Admin, &c.AdminToken, &c.AdminReadToken, &c.GatewayToken, &c.Cookie, &c.CookieFile}
+	}
+
+	for i, own := range fields(running) {
+		if *own != *fields(running.loaded)[i] {
+			*fields(fresh)[i] = *own
+		}
+	}
+
+	own, loaded := running.GatewayKindTokens, running.loaded.GatewayKindTokens
+	if own == nil && loaded != nil {
+		fresh.GatewayKindTokens = nil
+	}
+
+	// Each entry counts by itself, so that the file can still revoke its tokens if the program has added one.
+	maps.DeleteFunc(fresh.GatewayKindTokens, func(token string, _ []string) bool { return loaded[token] != nil && own[token] == nil })
+
+	for token, kinds := range own {
+		if slices.Equal(kinds, loaded[token]) {
+			continue
+		}
+
+		if fresh.GatewayKindTokens == nil {
+			fresh.GatewayKindTokens = map[string][]string{}
+		}
+
+		fresh.GatewayKindTokens[token] = kinds
+	}
 }

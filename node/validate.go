@@ -32,7 +32,7 @@ func (c Config) Validate() error {
 
 	errs := append([]error{c.validName(), c.validProduction(), c.validChangedRoutes()}, c.settingsErrors()...)
 
-	return errors.Join(append(errs, validDefinitions(c.Kinds), c.validLock())...)
+	return errors.Join(append(errs, c.validSecrets(), validDefinitions(c.Kinds), c.validLock())...)
 }
 
 // validDefinitions returns the problems for which a node refuses the kinds, whatever its settings.
@@ -101,7 +101,7 @@ func validManifests(r *schema.Registry) error {
 		len(list), len(b), maxManifests, longest.Kind, len(longest.Fingerprints))
 }
 
-// settingsErrors checks the fields that an operator sets.
+// settingsErrors checks the fields that an operator sets, except the secrets.
 func (c Config) settingsErrors() []error {
 	c = c.withDefaults()
 	errs := []error{
@@ -123,8 +123,21 @@ func (c Config) settingsErrors() []error {
 		errs = append(errs, errors.New("checkpoint requires data-dir, where checkpoints are written"))
 	}
 
-	return append(errs, c.validCookie(), c.validLimitedTokens(), c.validWebhook(),
+	return append(errs, c.validWebhook(),
 		validNamePart("name", c.Name), validNamePart("advertise", strings.Replace(c.Advertise, "/", "", 1)))
+}
+
+// validSecrets checks the cookie and the tokens.
+func (c Config) validSecrets() error {
+	c = c.withDefaults()
+	errs := []error{c.validCookie(), c.validLimitedTokens()}
+
+	if c.Admin != "" && c.AdminToken == "" && !httpapi.Private(c.Admin) {
+		errs = append(errs, fmt.Errorf(
+			"admin %s is reachable from other machines: set admin-token-file, or use 127.0.0.1 or unix:///path", c.Admin))
+	}
+
+	return errors.Join(errs...)
 }
 
 // maxReleaseLen is the maximum length of a release name in gossip messages, in bytes.
@@ -194,11 +207,6 @@ func (c Config) validAddrs() error {
 		}
 
 		taken[a.value] = a.name
-	}
-
-	if c.Admin != "" && c.AdminToken == "" && !httpapi.Private(c.Admin) {
-		errs = append(errs, fmt.Errorf(
-			"admin %s is reachable from other machines: set admin-token-file, or use 127.0.0.1 or unix:///path", c.Admin))
 	}
 
 	if c.TLS != nil && len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil && c.TLS.GetConfigForClient == nil {
