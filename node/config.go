@@ -252,7 +252,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c = c.inDevelopment()
+	c = c.inRehearsal().inDevelopment()
 	c.FenceEarly = c.FenceEarly || c.FenceAfter == 0 || (c.fenceAfterUnset && c.FenceAfter == cluster.DefaultFenceAfter)
 
 	for _, s := range [...]struct {

@@ -4,7 +4,30 @@ package node
 // cluster.
 const rehearsalCluster = "segue-rehearsal"
 
-// isolate detaches a node with --rehearsal-only from the cluster, store, takeover socket, systemd and rollout
+// inRehearsal returns c, or with --rehearsal-only a configuration without a store, whose data directory, addresses and secrets
+// are as loaded. Those that the program sets belong to the real cluster. Unlike [isolate], it precedes validation.
+func (c Config) inRehearsal() Config {
+	if c.rehearsalOnly == "" {
+		return c
+	}
+
+	l := c.loaded
+	c.Store, c.RequireSharedStore = nil, false
+	c.DataDir = l.DataDir
+	c.Cookie, c.CookieFile = l.Cookie, l.CookieFile
+	c.AdminToken, c.AdminReadToken = l.AdminToken, l.AdminReadToken
+	c.GatewayToken, c.GatewayKindTokens = l.GatewayToken, l.GatewayKindTokens
+	c.Bind, c.Data = l.Bind, l.Data
+	c.Advertise, c.AdvertiseDataPort = l.Advertise, l.AdvertiseDataPort
+	c.Admin, c.Gateway = l.Admin, l.Gateway
+	c.Ops, c.TLS = l.Ops, l.TLS
+	c.Join = l.Join
+	c.Expect, c.FormAgain = l.Expect, l.FormAgain
+
+	return c
+}
+
+// isolate detaches a node with --rehearsal-only from the cluster, takeover socket, systemd and rollout
 // hooks that its program has configured.
 func isolate(c *Config) {
 	if c.rehearsalOnly == "" {
@@ -12,7 +35,6 @@ func isolate(c *Config) {
 	}
 
 	c.Cluster, c.Release = rehearsalCluster, c.rehearsalOnly
-	c.Store, c.RequireSharedStore = nil, false
 	c.Mirrors = 0
 	c.Takeover = ""
 	c.NotifySocket = ""

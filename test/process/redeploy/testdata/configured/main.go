@@ -13,7 +13,9 @@ func main() {
 	example, _ := service.Config(os.Args[1:]) // Main reports invalid settings
 
 	node.Main(node.Service{App: example.App, Release: example.Release, Kinds: example.Kinds, Configure: func(cfg *node.Config) (err error) {
-		cfg.Store, err = pgstore.Open(os.Getenv("DATABASE_URL"))
+		if url := os.Getenv("DATABASE_URL"); url != "" {
+			cfg.Store, err = pgstore.Open(url)
+		}
 
 		return err
 	}})
