@@ -39,8 +39,9 @@ type Service struct {
 	// ChangedRoutes is [Config.ChangedRoutes].
 	ChangedRoutes map[string]string
 	// Configure may change the configuration, for example to set a store, a tracer or a hook. It is called once, after the
-	// settings and the fields above have been applied. An error ends the program. Main closes [Config.Store] when the
-	// node has stopped. Default: none.
+	// settings and the fields above have been applied. It may supply the cookie and the tokens; the other settings must be
+	// valid without it. It also runs under "segue dev" and "segue rehearse --backup", which ignore its store and data
+	// directory. An error ends the program. Main closes [Config.Store] when the node has stopped. Default: none.
 	Configure func(*Config) error
 }
 
@@ -107,7 +108,12 @@ func defaultRoutesAddr(gateway string) string {
 }
 
 func (s *Service) config(args, environ []string) (Config, error) {
-	cfg, err := LoadConfig(args, environ, os.Stderr)
+	load := LoadConfig
+	if s.Configure != nil {
+		load = loadSettings // New checks the secrets
+	}
+
+	cfg, err := load(args, environ, os.Stderr)
 	cfg.App = s.App
 	cfg.Release = cmp.Or(s.Release, BuildRelease())
 	cfg.Kinds = s.Kinds

@@ -86,3 +86,31 @@ func TestReloadKeepsTheProgramsTokens(t *testing.T) {
 		})
 	}
 }
+
+func TestConfigureSuppliesSecrets(t *testing.T) {
+	t.Parallel()
+
+	supply := func(c *Config) { c.Cookie, c.AdminToken = strongCookie, "own" }
+
+	for _, tt := range []struct {
+		cookie, token string
+		valid         bool
+	}{{strongCookie, "own", true}, {"", "own", false}, {strongCookie, "", false}} {
+		s := Service{App: "pages", Release: "1.0.0", Configure: func(c *Config) error {
+			c.Cookie, c.AdminToken = tt.cookie, tt.token
+
+			return nil
+		}}
+
+		if cfg, err := s.config([]string{"--admin=0.0.0.0:7950"}, nil); err != nil || (cfg.Validate() == nil) != tt.valid {
+			t.Errorf("%+v: loading gives %v, and validation %v", tt, err, cfg.Validate())
+		}
+	}
+
+	dir := t.TempDir()
+	n := configuredNode(t, supply, "SEGUE_ADMIN_READ_TOKEN_FILE="+writeSecret(t, dir, "reader", "first"))
+
+	writeSecret(t, dir, "reader", "second")
+	n.reload(t.Context())
+	wantTokens(t, n.http.operators, map[string]bool{"own": true, "first": false, "second": true})
+}
