@@ -36,13 +36,13 @@ func TestRoutesArePublished(t *testing.T) {
 
 	for _, tt := range []struct{ install, upgrade, want string }{
 		{"", "", "80>8080 8000>7952"},
-		{"gateway.enabled=false", "", "8000>7952 0.0.0.0:7952"},
-		{"", "gateway.enabled=false", "8000>7952 0.0.0.0:7952"},
+		{"gateway.enabled=false", "", ""},
+		{"", "gateway.enabled=false", ""},
 		{"service.port=8000", "", "8000>8080"},
 		{"service.port=8080," + web + "7952", "", "80>7952 8080>8080"},
-		{"gateway.enabled=false," + web + "7952", "", "80>7952 0.0.0.0:7952"},
+		{"gateway.enabled=false," + web + "7952,env[0].name=HTTP_ADDR,env[0].value=:7952", "", "80>7952 :7952"},
 		{"gateway.enabled=false," + web + "8080", "", "80>8080"},
-		{"gateway.enabled=false,env[0].name=HTTP_ADDR,env[0].value=:9000", "", "8000>7952 :9000"},
+		{"gateway.enabled=false,env[0].name=HTTP_ADDR,env[0].value=:9000", "", ":9000"},
 		{"ports[0].name=routes,ports[0].port=81,ports[0].containerPort=9000", "", "81>9000 80>8080"},
 	} {
 		if got := install(must(loader.Load(chartDir)), tt.install).upgrade(tt.upgrade).upgrade("").published(); got != tt.want {
@@ -60,7 +60,10 @@ func TestUpgradeKeepsOwnRoutes(t *testing.T) {
 			continue // that chart had no such value
 		}
 
-		for _, set := range []string{web, web + ",env[0].name=HTTP_ADDR,env[0].value=:8000", "gateway.enabled=false"} {
+		for _, set := range []string{
+			web, web + ",env[0].name=HTTP_ADDR,env[0].value=:8000", "env[0].name=HTTP_ADDR,env[0].value=:7952",
+			"gateway.enabled=false", "gateway.enabled=false," + web + ",ports[0].containerPort=7952",
+		} {
 			if in := install(c, set); in.upgrade("").published() != in.published() {
 				t.Errorf("from %s with %s: %q becomes %q", from, set, in.published(), in.upgrade("").published())
 			}

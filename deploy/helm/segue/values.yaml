@@ -20,8 +20,9 @@ replicas: 3
 # the install, each upgrade keeps the running number; see docs/guides/chart-upgrades.md.
 autoscaled: false
 
-# The service's own ports. Each is added to the pods, the Service and the network policy. The Routes of
-# node.Main need no entry: they are at the Service's port 8000; see docs/guides/deploy-kubernetes.md.
+# The service's own ports. Each is added to the pods, the Service and the network policy. With the gateway on
+# and no HTTP_ADDR, the Routes of node.Main need no entry: they are at the Service's port 8000. See
+# docs/guides/deploy-kubernetes.md.
 ports: []
 # - {name: web, containerPort: 8000, port: 8000}
 

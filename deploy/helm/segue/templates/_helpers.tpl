@@ -144,14 +144,9 @@ Service must be their seed, and no state may outlive the pods, except in the dat
 {{- $_ := set $taken (toString .containerPort) .name -}}
 {{- $_ := set $taken (printf "%v of the Service" .port) .name -}}
 {{- end -}}
-{{- /*
-Beside the gateway, node.Main serves its Routes at 7952. Without the gateway, an installation may have them on
-loopback or on a port of its own, so only one that is new or has published them gets the port.
-*/ -}}
-{{- $new := and .Release.IsInstall (not $ports) (lookup "v1" "ConfigMap" .Release.Namespace "") -}}
-{{- $published := lookup "v1" "Service" .Release.Namespace (include "segue.name" .) | dig "spec" "ports" (list) | toJson | contains `"routes"` -}}
+{{- /* node.Main serves its Routes at 7952 only beside the gateway and without HTTP_ADDR. Elsewhere they may be private. */ -}}
 {{- $free := not (or (hasKey $taken "7952") (hasKey $taken "8000 of the Service") (has "routes" (values $taken))) -}}
-{{- if and $free (or .Values.gateway.enabled (and (not $ports) (or $new $published))) -}}
+{{- if and $free .Values.gateway.enabled (not (contains `"name":"HTTP_ADDR"` (toJson .Values.env))) -}}
 {{- $ports = append $ports (dict "name" "routes" "containerPort" 7952 "port" 8000) -}}
 {{- end -}}
 {{- toJson $ports -}}
@@ -294,9 +289,6 @@ spec:
         {{- if and $service $values.postgres.enabled }}
         - name: {{ $values.postgres.variable }}
           valueFrom: {secretKeyRef: {name: {{ default $name $values.secretName | quote }}, key: {{ quote $values.postgres.secretKey }}}}
-        {{- end }}
-        {{- if and $service (not $gateway) (contains `"containerPort":7952` (include "segue.ports" .root)) (not (contains `"HTTP_ADDR"` (toJson .env))) }}
-        - {name: HTTP_ADDR, value: "0.0.0.0:7952"}
         {{- end }}
         {{- range .env }}
         - {{ toJson . }}
