@@ -197,6 +197,31 @@ func TestOneReleaseDoesNotRestartAnother(t *testing.T) {
 	}
 }
 
+func TestOnlyEarlierChartsKeepTheirTemplate(t *testing.T) {
+	const change = "releases={1.0.0,1.0.1},gateway.enabled=true,postgres.enabled=true"
+
+	for from, c := range charts(t) {
+		set := "releases={1.0.0}"
+		if c.Values["gateway"] != nil {
+			set += ",gateway.enabled=false"
+		}
+
+		in := install(c, set)
+		changed := func(in installation, workload string) bool {
+			return env(pods(in.objects)[workload], "DATABASE_URL") != ""
+		}
+
+		both := in.upgrade("releases={1.0.0,1.0.1}").upgrade(change)
+		if old, added := changed(both, "shop-1-0-0"), changed(both, "shop-1-0-1"); old != (from == "current") || !added {
+			t.Errorf("from %s: the values change the installed workload: %t, and the added one: %t", from, old, added)
+		}
+
+		if !changed(in.upgrade("").upgrade(change), "shop-1-0-0") {
+			t.Errorf("from %s: a workload that this chart has replaced ignores the values", from)
+		}
+	}
+}
+
 func TestUpgradeWithoutAChangeRestartsNothing(t *testing.T) {
 	for _, set := range []string{"", "keepers.replicas=3"} {
 		if in := install(must(loader.Load(chartDir)), set); !reflect.DeepEqual(pods(in.objects), pods(in.upgrade("").objects)) {

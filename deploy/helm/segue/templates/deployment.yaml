@@ -5,19 +5,28 @@
 {{- fail "persistence needs releases: a StatefulSet cannot start a new pod beside an old one, so each release gets its own" }}
 {{- end }}
 {{- $kind := ternary "StatefulSet" "Deployment" $volumes }}
+{{- $chart := splitList "+" .Chart.Version | first }}
 {{- range $w := include "segue.workloads" . | fromJsonArray }}
 {{- $live := lookup "apps/v1" $kind $.Release.Namespace $w.name }}
 {{- /* Kubernetes resets the replicas to 1 when the field is removed, so only a workload that never had it omits it. */}}
 {{- $omitted := and $.Values.autoscaled (or $.Release.IsInstall (dig "metadata" "annotations" "segue/replicas" "" $live)) }}
+{{- /*
+A restart beside another release would move shards without a rollout, so the pods of another chart stay as they are.
+The annotation has the version that rendered the pod template. Charts before 0.7.0 wrote none.
+*/}}
+{{- $rendered := dig "metadata" "annotations" "segue/template" "" $live }}
+{{- $frozen := and $live (ne $rendered $chart) (gt (len (default (list) $.Values.releases)) 1) }}
 ---
 apiVersion: apps/v1
 kind: {{ $kind }}
 metadata:
   name: {{ $w.name }}
   labels: {{ toJson $w.labels }}
-  {{- if $omitted }}
-  annotations: {segue/replicas: omitted}
-  {{- end }}
+  annotations:
+    segue/template: {{ if $frozen }}{{ quote $rendered }}{{ else }}{{ quote $chart }}{{ end }}
+    {{- if $omitted }}
+    segue/replicas: omitted
+    {{- end }}
 spec:
   {{- if not $.Values.autoscaled }}
   replicas: {{ $.Values.replicas }}
@@ -39,18 +48,12 @@ spec:
     # An old pod stops only after a new one can take its state.
     rollingUpdate: {maxSurge: {{ toJson $.Values.maxSurge }}, maxUnavailable: 0}
   {{- end }}
-  {{- $pod := include "segue.pod" (dict
-    "root" $ "component" "service" "labels" $w.labels "image" (printf "%s:%s" $.Values.image.repository $w.tag)
-    "resources" $.Values "workload" $w.name "settings" $w.settings "env" $w.env) }}
-  {{- /* A restart beside another release would move shards without a rollout, so the pods of an earlier chart stay as they are. */}}
-  {{- $earlier := false }}
-  {{- range $added := list "SEGUE_FORM_AGAIN" "SEGUE_REQUIRE_SHARED_STORE" `"routes"` }}
-  {{- if and $live (contains $added $pod) (not (contains $added (toJson $live.spec.template))) }}{{ $earlier = true }}{{ end }}
-  {{- end }}
-  {{- if and $earlier (gt (len (default (list) $.Values.releases)) 1) }}
+  {{- if $frozen }}
   template: {{ toJson $live.spec.template }}
   {{- else }}
   template:
-    {{- $pod | nindent 4 }}
+    {{- include "segue.pod" (dict
+      "root" $ "component" "service" "labels" $w.labels "image" (printf "%s:%s" $.Values.image.repository $w.tag)
+      "resources" $.Values "workload" $w.name "settings" $w.settings "env" $w.env) | nindent 4 }}
   {{- end }}
 {{- end }}
