@@ -129,7 +129,9 @@ func (r *regulator) learn(f *function) {
 		runs = burstStrictness * max(runs, f.trial.held)
 	}
 
-	backlog := f.Waiting > 0 || (r.delay > maxPresumed && float64(f.Held) > headroom*f.usual)
+	// In a long queue, calls may not even get as far as the slots.
+	changed := float64(f.Held) > headroom*f.usual || behind*f.Rate < f.usualRate
+	backlog := f.Waiting > 0 || (r.delay > maxPresumed && changed)
 	f.sluggish = backlog && f.turnover(runs) > maxTurnover && !r.waits(f)
 
 	f.cleared += r.elapsed
