@@ -21,6 +21,7 @@ func (c Config) inRehearsal() Config {
 	c.Advertise, c.AdvertiseDataPort = l.Advertise, l.AdvertiseDataPort
 	c.Admin, c.Gateway = l.Admin, l.Gateway
 	c.Ops, c.TLS = l.Ops, l.TLS
+	c.Webhook, c.WebhookTokenFile = l.Webhook, l.WebhookTokenFile
 	c.Join = l.Join
 	c.Expect, c.FormAgain = l.Expect, l.FormAgain
 

@@ -19,12 +19,17 @@ func TestRehearsalIgnoresTheProgramsDeployment(t *testing.T) {
 		c.DataDir, c.Store = production, memstore.New(memstore.Config{}).Open()
 		c.AdminToken, c.AdminReadToken = "own", "reader"
 		c.CookieFile, c.Join = "cookie", []string{"127.0.0.1:1"}
+		c.Webhook = "http://127.0.0.1:1/alerts"
 	}, "SEGUE_REHEARSAL_ONLY=old", "SEGUE_COOKIE="+strongCookie, "SEGUE_ADMIN_TOKEN=loaded", "SEGUE_DATA_DIR="+t.TempDir())
 
 	wantTokens(t, n.http.operators, map[string]bool{"loaded": true, "own": false, "reader": false})
 
 	if files, err := os.ReadDir(production); err != nil || len(files) > 0 {
 		t.Errorf("the program's data directory has %v, %v; want nothing", files, err)
+	}
+
+	if n.cfg.Webhook != "" {
+		t.Errorf("the node notifies %s, want no webhook", n.cfg.Webhook)
 	}
 
 	if n.cfg.DataDir == production || n.cfg.Store != nil || len(n.cfg.Join) > 0 {
