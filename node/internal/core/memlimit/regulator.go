@@ -25,7 +25,9 @@ var (
 	Awaited    = Priority{initial: 8, tolerated: 50 * time.Millisecond, doubling: 40 * time.Millisecond, unproven: 200 * time.Millisecond}
 	Background = Priority{initial: 1, tolerated: 10 * time.Millisecond, doubling: 80 * time.Millisecond, unproven: 100 * time.Millisecond}
 	// Computation is the node's own background work, which is known to lengthen the queue.
-	Computation = Priority{initial: 1, tolerated: Background.tolerated, doubling: Background.doubling, unproven: Awaited.unproven, computes: true}
+	Computation = Priority{
+		initial: 1, tolerated: Background.tolerated, doubling: Background.doubling, unproven: Awaited.unproven, computes: true,
+	}
 )
 
 const (
