@@ -82,6 +82,10 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 
 // write makes one attempt to commit a group, together with its commit number (see [position]).
 func (w *Writer) write(ctx context.Context, group []job) error {
+	if err := w.followPlacement(ctx); err != nil {
+		return err
+	}
+
 	next := position(w.position.Load() + 1)
 	enrols := slices.ContainsFunc(group, func(j job) bool { return j.enrols })
 

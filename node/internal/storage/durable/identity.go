@@ -51,15 +51,14 @@ func (w *Writer) recognize(ctx context.Context, t *ownership.Table) (segue.Incar
 		return 0, w.wrongStore(t, bound)
 	}
 
-	if bound.ID != t.ID && w.servedWithoutStore(t) {
+	if bound.ID != t.ID && len(w.servedWithoutStore(t)) > 0 {
 		held, err := w.holdsProcesses(ctx, bound.Shards)
 		if err != nil {
 			return 0, err
 		}
 
 		if held {
-			return 0, fmt.Errorf("%w: %s holds the processes of a former cluster %q, which this running cluster would overwrite; "+
-				"use an empty database, or stop all nodes and form a new cluster on this one", errWrongStore, w.location(), bound.Name)
+			return 0, w.wouldOverwrite(bound.Name)
 		}
 	}
 
@@ -115,27 +114,63 @@ func (w *Writer) sharers(t *ownership.Table) (list []ownership.Member) {
 	return list
 }
 
-// servedWithoutStore reports whether a shard has had an owner without the shared store.
-func (w *Writer) servedWithoutStore(t *ownership.Table) bool {
+// servedWithoutStore returns the shards that have had an owner without the shared store.
+func (w *Writer) servedWithoutStore(t *ownership.Table) (shards []segue.ShardID) {
 	for id, s := range t.All() {
 		l := w.Cluster.Lineage(id)
 		if (!s.Owner.IsZero() && l.Storage != ownership.StorageShared) || l.Outdated != (segue.Token{}) {
-			return true
+			shards = append(shards, id)
 		}
 	}
 
-	return false
+	return shards
+}
+
+// checkUnread refuses a shared store that has a former cluster's processes in a shard which this cluster began without
+// it. The binding does not rule that out, because a node can bind the store before the shards are placed.
+func (w *Writer) checkUnread(ctx context.Context, t *ownership.Table) error {
+	if TokenGeneration(t) <= generationStride { // no cluster has used the store before
+		return nil
+	}
+
+	for _, shard := range w.servedWithoutStore(t) {
+		// The auditor is read last, because another node may replace an empty shard meanwhile.
+		held, err := w.shardHoldsProcesses(ctx, shard)
+		if _, damaged := errors.AsType[*store.DamagedError](err); damaged {
+			held = true
+		} else if err != nil {
+			return err
+		}
+
+		if auditor, _, err := w.lookup(ctx, shard, auditorKey); err != nil {
+			return err
+		} else if held && len(auditor) > 0 && w.decodeAuditor(auditor) == 0 {
+			return w.wouldOverwrite(t.Cluster)
+		}
+	}
+
+	return nil
 }
 
 func (w *Writer) holdsProcesses(ctx context.Context, shards uint32) (bool, error) {
 	for shard := range segue.ShardID(shards) {
-		page, err := w.Store.Scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
-		if err != nil || len(page.Records) > 0 {
-			return err == nil, err
+		if held, err := w.shardHoldsProcesses(ctx, shard); held || err != nil {
+			return held, err
 		}
 	}
 
 	return false, nil
+}
+
+func (w *Writer) shardHoldsProcesses(ctx context.Context, shard segue.ShardID) (bool, error) {
+	page, err := w.Store.Scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
+
+	return err == nil && len(page.Records) > 0, err
+}
+
+func (w *Writer) wouldOverwrite(cluster string) error {
+	return fmt.Errorf("%w: %s holds the processes of a former cluster %q, which this running cluster would overwrite; "+
+		"use an empty database, or stop all nodes and form a new cluster on this one", errWrongStore, w.location(), cluster)
 }
 
 func (w *Writer) wrongStore(t *ownership.Table, bound store.Cluster) error {

@@ -3,6 +3,7 @@ package durable
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -19,6 +20,26 @@ func Origin(t *ownership.Table) *admin.StoreOrigin {
 	}
 
 	return &n.Value
+}
+
+// followPlacement does the part of the store's verification that depends on the cluster's first owners. It runs before
+// each commit, until it has succeeded with all shards placed.
+func (w *Writer) followPlacement(ctx context.Context) (err error) {
+	if w.placed {
+		return nil
+	}
+
+	t := w.table()
+
+	if w.shared() {
+		err = w.checkUnread(ctx, t)
+	} else if len(w.servedWithoutStore(t)) > 0 { // until then, the cluster may yet begin on a shared store
+		err = w.recordOrigin(ctx, t)
+	}
+
+	w.placed = err == nil && !slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Owner.IsZero() })
+
+	return err
 }
 
 // recordOrigin logs and records whether a new cluster starts empty. That is legitimate, but it is

@@ -72,7 +72,7 @@ func (w *Writer) start(ctx context.Context) bool {
 		}
 
 		return errors.Join(w.survey(ctx, joined), w.surveyMirrored(ctx, joined), w.assess(ctx, joined))
-	})
+	}) && w.retryStore(ctx, 0, w.followPlacement)
 	if ok {
 		close(w.ready)
 	}
@@ -140,6 +140,10 @@ func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 	}
 
 	w.reached(1)
+
+	if !w.shared() {
+		return nil // see followPlacement
+	}
 
 	return w.recordOrigin(ctx, t)
 }

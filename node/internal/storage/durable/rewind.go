@@ -35,6 +35,10 @@ func (w *Writer) probe(ctx context.Context) {
 			return err
 		}
 
+		if err := w.followPlacement(ctx); err != nil {
+			return err
+		}
+
 		stored, gap, err := w.storedPosition(ctx, w.Cluster.Inc())
 		if err != nil || (!gap && uint64(stored) >= w.position.Load()) {
 			return err

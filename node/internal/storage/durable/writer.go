@@ -94,6 +94,7 @@ type Writer struct {
 	written       map[segue.ShardID]position // the last commit to each shard of a shared store
 	seenRewinds   map[segue.Incarnation]int
 	repairing     bool // after a rewind, a job that repeats the enrolment is queued
+	placed        bool // [Writer.followPlacement] is done
 }
 
 // NewWriter returns a writer with an empty queue.
