@@ -158,7 +158,7 @@ func (c *Cluster) whileLeading(ctx context.Context) {
 // work is the state that a leader keeps between its passes over the table.
 type work struct {
 	c      *Cluster
-	hosted time.Time                  // when this leader first saw a host
+	hosted time.Time                  // since when this leader has seen a possible first owner
 	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
 	forgot time.Time                  // the last check for dead members to remove
 	handed time.Time                  // the last attempt to transfer leadership
@@ -384,11 +384,11 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 	}
 
 	hosts := w.c.firstOwners(t)
-	if w.hosted.IsZero() && len(hosts) > 0 {
+	if w.hosted.IsZero() || len(hosts) == 0 {
 		w.hosted = time.Now()
 	}
 
-	if len(hosts) < int(t.Expect) && time.Since(w.hosted) < placeAfter {
+	if (len(hosts) < int(t.Expect) || w.c.sharedStoreJoins(t)) && time.Since(w.hosted) < placeAfter {
 		return nil
 	}
 

@@ -88,6 +88,15 @@ func (d *deployment) start(program string, pods []*pod) {
 
 // launch runs a program in each pod, and does not wait.
 func (d *deployment) launch(program string, pods []*pod) {
+	d.configure(pods)
+
+	for _, p := range pods {
+		p.run(d.t, program)
+	}
+}
+
+// configure gives pods the settings with which they join the cluster, or form it.
+func (d *deployment) configure(pods []*pod) {
 	var seeds []string
 	for _, p := range append(d.pods(), pods...) {
 		seeds = append(seeds, p.Addrs.Gossip)
@@ -100,7 +109,6 @@ func (d *deployment) launch(program string, pods []*pod) {
 
 	for _, p := range pods {
 		p.flags, p.env = flags, d.env
-		p.run(d.t, program)
 	}
 }
 

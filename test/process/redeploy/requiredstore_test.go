@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,6 +74,50 @@ func TestIgnoredDatabaseIsAdopted(t *testing.T) {
 	d.start(fixed, d.allocate(replicas))
 	ds.audit()
 	d.status()
+}
+
+// All nodes are lost, and a release that ignores the database forms a cluster with one that has it. A leader of Segue 0.6.0
+// gives shards to both, and the database must then be refused.
+func TestMixedFormationKeepsTheDatabase(t *testing.T) {
+	t.Parallel()
+
+	old, fixed := ignoresDatabase.program(t, "1.0.0"), current.path(t, "configured")
+	d := &deployment{t: t, fleet: fleettest.New(t), flags: []string{"--durability=sync"}, env: []string{"DATABASE_URL=" + pgtest.Start(t).DSN}}
+	d.start(fixed, d.allocate(replicas))
+
+	ds := openCampaigns(d, 100, "USD")
+	stop := ds.write()
+	defer stop()
+
+	ds.awaitDollars()
+	stop()
+	fleettest.Must(t, fleet.Kill(d.pods()...))
+
+	d.serving = nil
+	mixed := d.allocate(replicas)
+	d.configure(mixed)
+
+	for i, program := range []string{old, old, fixed} {
+		mixed[i].run(t, program)
+	}
+
+	fleettest.Eventually(t, "the database is refused, or serves all shards", func() error {
+		r, _ := fleet.Get(t.Context(), http.DefaultClient, "http://"+mixed[2].Addrs.Ops+"/readyz")
+		members, err := mixed[2].Admin.Members(t.Context())
+
+		if strings.Contains(string(r.Body), "would overwrite") ||
+			slices.ContainsFunc(members, func(m admin.Member) bool { return m.Shards == 16 && strings.HasPrefix(m.Release, "1.0.1") }) {
+			t.Logf("readiness: %s", r.Body)
+
+			return nil
+		}
+
+		return errors.Join(err, fmt.Errorf("readiness: %s", r.Body))
+	})
+	fleettest.Must(t, fleet.Kill(mixed...))
+
+	d.start(fixed, d.allocate(replicas))
+	ds.audit()
 }
 
 // awaitOps waits until a pod's response on its ops port matches a pattern.

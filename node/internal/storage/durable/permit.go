@@ -116,8 +116,9 @@ func (w *Writer) Permit(ctx context.Context, to handoff.Peer) error {
 type Fitness struct {
 	Cluster *cluster.Cluster
 	Peers   *Peers
-	// Missing is set if the node lacks a store that its deployment requires. The node is then never fit. It still resumes
-	// its own shards, and takes those that no other node can, so that a corrected release finds them.
+	// Missing is set if the node lacks a store that its deployment requires. The node is then never fit, and never a
+	// first owner. It still resumes its own shards, and takes over those that no other node can, so that a corrected
+	// release finds them.
 	Missing error
 
 	fit atomic.Bool // never reset: owners that join later must not take a serving node out of service

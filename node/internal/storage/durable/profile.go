@@ -22,7 +22,7 @@ func (w *Writer) Describe(p *ownership.Profile) {
 // Describe reports in the node's profile if the current owners refuse to hand it their state because of its
 // storage settings. The leader then assigns it no shards.
 func (f *Fitness) Describe(p *ownership.Profile) {
-	p.Unverified = p.Unverified || f.Missing != nil // so that rollouts refuse its release
+	p.Unverified = p.Unverified || f.Missing != nil // so that rollouts and the first placement refuse it
 
 	if err := f.Err(); err != nil {
 		p.StorageFault = wire.Clip(err.Error(), ownership.MaxTextLen)
