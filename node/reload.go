@@ -96,6 +96,18 @@ func keepOverrides(fresh, running *Config) {
 			continue
 		}
 
+		// The file can also revoke a token, or one of its kinds, after the program has changed that token's kinds.
+		listed := fresh.GatewayKindTokens[token]
+		kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool {
+			return slices.Contains(loaded[token], kind) && !slices.Contains(listed, kind)
+		})
+
+		if len(kinds) == 0 || (loaded[token] != nil && listed == nil) {
+			delete(fresh.GatewayKindTokens, token)
+
+			continue
+		}
+
 		if fresh.GatewayKindTokens == nil {
 			fresh.GatewayKindTokens = map[string][]string{}
 		}

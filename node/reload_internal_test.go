@@ -87,6 +87,22 @@ func TestReloadKeepsTheProgramsTokens(t *testing.T) {
 	}
 }
 
+func TestReloadRevokesATokenThatTheProgramChanged(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	n := configuredNode(t, func(c *Config) {
+		for token := range c.GatewayKindTokens {
+			c.GatewayKindTokens[token] = []string{"page"}
+		}
+	}, "SEGUE_COOKIE="+strongCookie, "SEGUE_GATEWAY_TOKEN=full",
+		"SEGUE_GATEWAY_KIND_TOKENS_FILE="+writeSecret(t, dir, "kinds", "listed page,cart\nnarrowed page,cart\nrevoked cart"))
+
+	writeSecret(t, dir, "kinds", "listed page,cart\nnarrowed cart")
+	n.reload(t.Context())
+	wantTokens(t, n.http.calls, map[string]bool{"listed": true, "narrowed": false, "revoked": false})
+}
+
 func TestConfigureSuppliesSecrets(t *testing.T) {
 	t.Parallel()
 
