@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
@@ -134,5 +136,40 @@ func TestUnreadShardsAreNotOverwritten(t *testing.T) {
 		s.Kill(s.Nodes()...)
 
 		wantResumed(s, s.start(release("2.0.0")))
+	})
+}
+
+// slowScans is a store on which a scan of 256 shards takes longer than one attempt, even with overlapping reads.
+type slowScans struct{ store.Store }
+
+func (s slowScans) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (store.Page, error) {
+	if !clock.Pause(ctx, 600*time.Millisecond) {
+		return store.Page{}, errUnreachable
+	}
+
+	return s.Store.Scan(ctx, shard, q)
+}
+
+// After a migration to a database that a former cluster left empty, each node checks all shards at its start.
+func TestCheckForUnreadShardsOutlastsAnAttempt(t *testing.T) {
+	onSite(t, true, func(t *testing.T, s *site) {
+		cfg := release("1.0.0")
+		cfg.Shards = 256
+		s.start(cfg)
+		s.crash()
+		add(t, s.Start(cfg), "k", 1)
+
+		cfg.Release = "2.0.0"
+		s.start(cfg)
+		s.Rollout("2.0.0")
+
+		cfg = on(t, s.database, "distant", cfg)
+		cfg.Store = slowScans{cfg.Store}
+		distant := s.Launch(cfg)
+		s.Advance(time.Minute)
+
+		if body := probe(t, distant, "/readyz"); body != "" {
+			t.Errorf("the node is unready: %s", body)
+		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -133,23 +134,37 @@ func (w *Writer) checkUnread(ctx context.Context, t *ownership.Table) error {
 		return nil
 	}
 
-	for _, shard := range w.servedWithoutStore(t) {
-		// The auditor is read last, because another node may replace an empty shard meanwhile.
-		held, err := w.shardHoldsProcesses(ctx, shard)
-		if _, damaged := errors.AsType[*store.DamagedError](err); damaged {
-			held = true
-		} else if err != nil {
+	// With many shards or a distant store, the reads outlast one attempt. The next one continues them.
+	shards := slices.DeleteFunc(w.servedWithoutStore(t), func(id segue.ShardID) bool { return w.writable[id] })
+	check := func(ctx context.Context, i int) (segue.ShardID, error) {
+		return shards[i], w.checkWritable(ctx, shards[i])
+	}
+
+	for shard, err := range bulk.Ahead(ctx, len(shards), concurrentReads, check) {
+		if err != nil {
 			return err
 		}
 
-		if auditor, _, err := w.lookup(ctx, shard, auditorKey); err != nil {
-			return err
-		} else if held && len(auditor) > 0 && w.decodeAuditor(auditor) == 0 {
-			return w.wouldOverwrite(t.Cluster)
-		}
+		w.writable[shard] = true
 	}
 
 	return nil
+}
+
+// checkWritable returns an error if a stored shard has processes that only a former cluster has read.
+func (w *Writer) checkWritable(ctx context.Context, shard segue.ShardID) error {
+	held, err := w.shardHoldsProcesses(ctx, shard)
+	if _, damaged := errors.AsType[*store.DamagedError](err); !held && !damaged {
+		return err
+	}
+
+	// The auditor is read last, because another node may replace an empty shard meanwhile.
+	auditor, _, err := w.lookup(ctx, shard, auditorKey)
+	if err == nil && len(auditor) > 0 && w.decodeAuditor(auditor) == 0 {
+		return w.wouldOverwrite(w.binding.Name)
+	}
+
+	return err
 }
 
 func (w *Writer) holdsProcesses(ctx context.Context, shards uint32) (bool, error) {

@@ -92,6 +92,7 @@ type Writer struct {
 	enrolment     []store.Op // the writes that registered this incarnation in the store
 	savedPosition *os.File
 	written       map[segue.ShardID]position // the last commit to each shard of a shared store
+	writable      map[segue.ShardID]bool     // the shards that have passed [Writer.checkUnread]
 	seenRewinds   map[segue.Incarnation]int
 	repairing     bool // after a rewind, a job that repeats the enrolment is queued
 	placed        bool // [Writer.followPlacement] is done
@@ -106,6 +107,7 @@ func NewWriter(cfg Config) *Writer {
 	w.homeTokens = map[segue.ShardID]segue.Token{}
 	w.chains = map[segue.Address]*growth{}
 	w.leftovers = map[segue.ShardID]bool{}
+	w.writable = map[segue.ShardID]bool{}
 	w.successors = make(chan retain.Successors, 1)
 	w.successors <- nil
 	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
