@@ -153,6 +153,8 @@ func (s slowScans) Scan(ctx context.Context, shard segue.ShardID, q store.Query)
 // After a migration to a database that a former cluster left empty, each node checks all shards at its start.
 func TestCheckForUnreadShardsOutlastsAnAttempt(t *testing.T) {
 	onSite(t, true, func(t *testing.T, s *site) {
+		t.Helper()
+
 		cfg := release("1.0.0")
 		cfg.Shards = 256
 		s.start(cfg)
