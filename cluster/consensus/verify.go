@@ -8,14 +8,17 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/file/flock"
 )
 
 // inspect verifies every record of the file at path before bbolt and Raft use it. Both panic on unreadable pages
 // or entries, on goroutines where the panic cannot be recovered.
 func inspect(path string) error {
 	err := guarded(path, func() error {
+		var file flock.File
+
 		opts := options()
-		opts.ReadOnly = true
+		opts.ReadOnly, opts.OpenFile = true, file.Open
 
 		db, err := bbolt.Open(path, 0o600, opts)
 		if err != nil {
@@ -23,6 +26,7 @@ func inspect(path string) error {
 		}
 
 		defer func() { _ = db.Close() }()
+		defer file.Unlock()
 
 		return db.View(func(tx *bbolt.Tx) error { return verify(tx, path) })
 	})

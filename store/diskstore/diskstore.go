@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"github.com/segue-cluster/segue/internal/file/flock"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -42,6 +43,7 @@ type Options struct {
 type Store struct {
 	path   string
 	db     *bbolt.DB
+	file   flock.File
 	writer chan struct{} // write lock; a channel, so that a context can cancel the wait
 	bound  store.Cluster // guarded by writer
 	log    writeLog      // guarded by writer
@@ -70,7 +72,15 @@ func (s *Store) Close() error {
 		_ = s.commit(math.MaxInt, func(*bbolt.Tx) error { return nil })
 	}
 
-	return classify(s.path, errors.Join(err, s.db.Close()))
+	return classify(s.path, errors.Join(err, s.closeFile()))
+}
+
+func (s *Store) closeFile() error {
+	if s.db.IsReadOnly() {
+		s.file.Unlock()
+	}
+
+	return s.db.Close()
 }
 
 // view runs f in a read transaction.

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"github.com/segue-cluster/segue/internal/file/flock"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -39,7 +40,7 @@ func Open(path string, opts Options) (*Store, error) {
 			}
 		}
 
-		s.db, err = open(path, opts)
+		s.db, err = open(path, opts, &s.file)
 		if err != nil {
 			return err
 		}
@@ -58,7 +59,7 @@ func Open(path string, opts Options) (*Store, error) {
 	})
 	if err != nil {
 		if s.db != nil {
-			_ = s.db.Close() // nothing was written
+			_ = s.closeFile() // nothing was written
 		}
 
 		return nil, classify(path, err)
@@ -71,10 +72,10 @@ func Open(path string, opts Options) (*Store, error) {
 	return s, nil
 }
 
-func open(path string, opts Options) (*bbolt.DB, error) {
+func open(path string, opts Options, file *flock.File) (*bbolt.DB, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
 		Timeout: lockTimeout, PageSize: pageSize, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true,
-		ReadOnly: opts.Salvage, MaxSize: opts.MaxBytes,
+		ReadOnly: opts.Salvage, MaxSize: opts.MaxBytes, OpenFile: file.Open,
 	})
 	if err != nil && !errors.Is(err, berrors.ErrTimeout) {
 		if _, damage := readMeta(path); damage != nil { // bbolt has no typed error for a short file
@@ -128,11 +129,14 @@ func create(path string) error {
 // inspect detects damage before the file is opened for writing. Otherwise bbolt would ignore the damage, or panic
 // on it in a goroutine of its own, where [guarded] cannot recover.
 func inspect(path string) error {
-	db, err := open(path, Options{Salvage: true}) // read-only; the shared file lock keeps writers out
+	var file flock.File
+
+	db, err := open(path, Options{Salvage: true}, &file) // read-only; the shared file lock keeps writers out
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+	defer file.Unlock()
 
 	if hasFreelist, err := readMeta(path); err != nil || hasFreelist {
 		return err

@@ -1,0 +1,19 @@
+// Package flock releases the lock of a file that bbolt has opened for reading.
+//
+// bbolt only closes such a file. A child process that was forked meanwhile shares the lock until it calls exec, and
+// keeps the next writer out.
+package flock
+
+import "os"
+
+// A File records the file that bbolt opens.
+type File struct{ opened *os.File }
+
+// Open is a value for bbolt's option OpenFile.
+func (f *File) Open(name string, flag int, mode os.FileMode) (*os.File, error) {
+	var err error
+
+	f.opened, err = os.OpenFile(name, flag, mode)
+
+	return f.opened, err
+}
