@@ -149,6 +149,7 @@ func (f *assetFilter) decide(start []byte) bool {
 		status = http.StatusNotFound
 	}
 
+	f.w.Header().Del("Set-Cookie") // the handler saw no cookies, so it may have begun a session that would replace the client's
 	f.w.WriteHeader(status)
 
 	return f.confirmed

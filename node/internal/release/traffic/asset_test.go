@@ -1,6 +1,7 @@
 package traffic_test
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"strings"
@@ -77,6 +78,30 @@ func TestOnlyAssetsGetASecondTry(t *testing.T) {
 
 			if got.status != c.status || (got.release == own) != (c.status == http.StatusNotFound) || got.body == "" {
 				t.Errorf("%s with %q: a client of the %s release got %+v, want status %d", c.path, c.respond, own, got, c.status)
+			}
+		}
+	}
+}
+
+// The other release gets no cookies, so its session middleware starts a new session. That must not replace the client's.
+func TestSecondTryKeepsTheClientsSession(t *testing.T) {
+	t.Parallel()
+
+	p := current.newPair(t, func(w http.ResponseWriter, r *http.Request) {
+		session := cmp.Or(r.Header.Get("Cookie"), "session=anonymous")
+		w.Header().Set("Set-Cookie", session)
+		lenient(w, r)
+	}, nil).passAll()
+
+	for _, own := range []string{"new", "old"} {
+		p.assign(own)
+
+		for path, want := range map[string]string{"/app.js": "", "/" + own + "/app.js": "session=ada"} {
+			resp := p.open(http.MethodGet, path, "", http.Header{"Refuser": {own}, "Respond": {"Etag: a"}, "Cookie": {"session=ada"}})
+			resp.Body.Close()
+
+			if got := resp.Header.Get("Set-Cookie"); resp.StatusCode != http.StatusOK || got != want {
+				t.Errorf("%s: a client of the %s release got status %d and the cookie %q, want %q", path, own, resp.StatusCode, got, want)
 			}
 		}
 	}
