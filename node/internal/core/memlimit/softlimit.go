@@ -56,12 +56,17 @@ func (s *softLimit) derive(outside Usage) error {
 	s.full, s.derived = limit, limit
 
 	if limit < unlimited {
-		s.derived -= limit / outsideSteps * outside.steps()
+		// A ratio below the default has already left room for other memory.
+		share := max(limit, int64(defaultRatio*float64(outside.Limit)))
+		s.derived = min(limit, share-share/outsideSteps*outside.steps())
 		debug.SetMemoryLimit(s.derived)
 	}
 
 	return nil
 }
+
+// defaultRatio is that of [automemlimit.Set].
+const defaultRatio = 0.9
 
 // outsideSteps is the precision with which the runtime's limit follows other memory, because each change pauses the program.
 const outsideSteps = 64

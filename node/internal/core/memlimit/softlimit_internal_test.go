@@ -106,3 +106,23 @@ func TestLimitLeavesRoomForOtherMemory(t *testing.T) {
 		}
 	})
 }
+
+// A low ratio already leaves room for other memory. A further cut could put the limit below a live heap that fits.
+func TestLowRatioIsNotCutTwice(t *testing.T) {
+	const gib = 1 << 30
+
+	t.Setenv("GOMEMLIMIT", "")
+	t.Setenv("AUTOMEMLIMIT", "0.5")
+
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+
+	s := new(softLimit)
+
+	for _, step := range []struct{ outside, want uint64 }{{0, 320}, {245, 320}, {325, 288}, {485, 144}} {
+		err := s.derive(Usage{Used: step.outside * gib, Limit: 640 * gib})
+
+		if got := uint64(debug.SetMemoryLimit(-1) / gib); err != nil || got != step.want {
+			t.Errorf("the runtime's limit is %d GiB, %v; want %+v", got, err, step)
+		}
+	}
+}
