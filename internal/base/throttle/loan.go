@@ -11,6 +11,7 @@ type Loan struct {
 	mu          sync.Mutex // guards the fields below
 	waits       int
 	lent, ended bool
+	reclaiming  bool // a call of Reclaim waits for a slot
 }
 
 // Lend frees the slot until the matching call of [Loan.Reclaim]. Both do nothing if l is nil.
@@ -32,7 +33,7 @@ func (l *Loan) Lend() {
 }
 
 // Reclaim ends a wait. If that was the last, it blocks until the holder has a slot again, so that holders whose waits
-// end together do not all compute at once.
+// end together do not all compute at once. Only one call blocks at a time: a second would wait for the holder's own slot.
 func (l *Loan) Reclaim() {
 	if l == nil || l.Slots == nil {
 		return
@@ -40,19 +41,26 @@ func (l *Loan) Reclaim() {
 
 	l.mu.Lock()
 	l.waits--
-	due := l.due()
+	due := l.due() && !l.reclaiming
+	l.reclaiming = l.reclaiming || due
 	l.mu.Unlock()
 
-	if !due || (!l.Slots.TryEnter() && !l.Slots.await(l.Slots.EnterAhead, nil)) {
+	if !due {
 		return
 	}
+
+	entered := l.Slots.TryEnter() || l.Slots.await(l.Slots.EnterAhead, nil)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.due() {
+	l.reclaiming = false
+
+	switch {
+	case !entered:
+	case l.due():
 		l.settle()
-	} else {
+	default:
 		l.Slots.Leave()
 	}
 }

@@ -116,3 +116,35 @@ func TestOverlappingLoansLeakNoSlot(t *testing.T) {
 		t.Errorf("Use() = %+v, want no holder and no waiter", u)
 	}
 }
+
+// One goroutine of a holder ends a wait while another already queues for the slot.
+func TestHolderDoesNotWaitForItsOwnSlot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := throttle.NewSlots(1, func() {})
+		defer s.Close()
+
+		loan, resumed := throttle.Loan{Slots: s}, make(chan struct{}, 2)
+
+		s.TryEnter()
+		s.Enter(func() bool { return true }) // borrows the slot
+
+		for range cap(resumed) {
+			go func() {
+				loan.Lend()
+				loan.Reclaim()
+
+				resumed <- struct{}{}
+			}()
+
+			synctest.Wait()
+		}
+
+		s.Leave()
+		synctest.Wait()
+
+		if u := s.Use(); len(resumed) != cap(resumed) || u.Held != 1 || u.Waiting != 0 {
+			t.Errorf("%d have resumed with %+v, want both in one slot", len(resumed), u)
+		}
+	})
+}
