@@ -7,9 +7,11 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/text/input"
 )
 
 // reloadOnHangup reads the settings again at each SIGHUP, until ctx is done, if they are from
@@ -73,15 +75,17 @@ func (n *Node) reload(ctx context.Context) {
 
 // keepOverrides repeats in fresh the changes that the program has made to running, in the fields of [Config.validSecrets].
 func keepOverrides(fresh, running *Config) {
-	fields := func(c *Config) []*string {
-		return []*string{&c.Admin, &c.AdminToken, &c.AdminReadToken, &c.GatewayToken, &c.Cookie, &c.CookieFile}
-	}
+	fields := func(c *Config) []*string { return []*string{&c.Admin, &c.Cookie, &c.CookieFile} }
 
 	for i, own := range fields(running) {
 		if *own != *fields(running.loaded)[i] {
 			*fields(fresh)[i] = *own
 		}
 	}
+
+	fresh.AdminToken = mergeTokens(fresh.AdminToken, running.AdminToken, running.loaded.AdminToken)
+	fresh.AdminReadToken = mergeTokens(fresh.AdminReadToken, running.AdminReadToken, running.loaded.AdminReadToken)
+	fresh.GatewayToken = mergeTokens(fresh.GatewayToken, running.GatewayToken, running.loaded.GatewayToken)
 
 	own, loaded := running.GatewayKindTokens, running.loaded.GatewayKindTokens
 	if own == nil && loaded != nil {
@@ -114,4 +118,23 @@ func keepOverrides(fresh, running *Config) {
 
 		fresh.GatewayKindTokens[token] = kinds
 	}
+}
+
+// mergeTokens repeats in a fresh token setting the program's change from loaded to own. Unless the program has replaced all of
+// the loaded tokens, each counts by itself, so that the file can still revoke its own.
+func mergeTokens(fresh, own, loaded string) string {
+	if own == loaded {
+		return fresh
+	}
+
+	if !shareToken(own, loaded) {
+		return own
+	}
+
+	removed := func(token string) bool { return shareToken(token, loaded) && !shareToken(token, own) }
+	fromFile := func(token string) bool { return shareToken(token, loaded) || shareToken(token, fresh) }
+
+	listed, added := slices.DeleteFunc(input.Tokens(fresh), removed), slices.DeleteFunc(input.Tokens(own), fromFile)
+
+	return strings.Join(append(listed, added...), "\n")
 }

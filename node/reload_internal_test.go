@@ -103,6 +103,24 @@ func TestReloadRevokesATokenThatTheProgramChanged(t *testing.T) {
 	wantTokens(t, n.http.calls, map[string]bool{"listed": true, "narrowed": false, "revoked": false})
 }
 
+func TestReloadRevokesTheFilesTokenBesideTheProgramsOwn(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	n := configuredNode(t, func(c *Config) {
+		c.GatewayToken += "\nadded-token"
+		c.AdminToken = "kept-token"
+	}, "SEGUE_COOKIE="+strongCookie, "SEGUE_GATEWAY_TOKEN_FILE="+writeSecret(t, dir, "gateway", "leaked-token"),
+		"SEGUE_ADMIN_TOKEN_FILE="+writeSecret(t, dir, "admin", "kept-token\nremoved-token"))
+
+	writeSecret(t, dir, "gateway", "issued-token")
+	writeSecret(t, dir, "admin", "issued-token\nremoved-token")
+	n.reload(t.Context())
+
+	wantTokens(t, n.http.calls, map[string]bool{"leaked-token": false, "issued-token": true, "added-token": true})
+	wantTokens(t, n.http.operators, map[string]bool{"kept-token": false, "issued-token": true, "removed-token": false})
+}
+
 func TestConfigureSuppliesSecrets(t *testing.T) {
 	t.Parallel()
 
