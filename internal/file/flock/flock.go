@@ -1,7 +1,7 @@
 // Package flock releases the lock of a file that bbolt has opened for reading.
 //
-// bbolt only closes such a file. A child process that was forked meanwhile shares the lock until it calls exec, and
-// keeps the next writer out.
+// That library only closes such a file. A child process that was forked meanwhile shares the lock until it calls exec,
+// and keeps the next writer out.
 package flock
 
 import "os"
