@@ -32,6 +32,7 @@ type evidence struct {
 	cleared   time.Duration // since it was last a suspect
 	baseline  time.Duration // the delay that other work causes
 	sluggish  bool          // it has a backlog, and its runs may be more work for the processors than [maxTurnover]
+	neglect   float64       // the seconds that its waiters have waited since it was last favored
 }
 
 // tolerance is the delay up to which the function is not limited. It may add as much as other work causes.
@@ -73,8 +74,12 @@ func (r *regulator) outlasts(f *function) bool {
 
 func (r *regulator) suspect(f *function) bool { return !r.drained(f) && !r.asUsual(f) }
 
-// culprit returns the suspect on trial whose number of runs has followed the queue most closely, or nil.
+// culprit returns a suspect on trial, or nil: the favored one, or else the one whose number of runs has followed the queue most closely.
 func (r *regulator) culprit() (best *function) {
+	if f := r.favored; f != nil && f.trial.readings > 0 && r.suspect(f) && !r.waits(f) {
+		return f
+	}
+
 	for i := range r.functions {
 		if f := &r.functions[i]; f.trial.readings > 0 && r.suspect(f) && (best == nil || f.distance < best.distance) {
 			best = f

@@ -62,6 +62,7 @@ type regulator struct {
 	lasting   time.Duration // the shorter of the last two such delays
 	peak      time.Duration // the longest such delay, which fades within [caution]
 	cleared   time.Duration // since a suspect was last held back
+	favored   *function     // see [regulator.favor]; may be nil
 }
 
 // A function is one function of the service, or one sort of the node's own work, at one priority.
@@ -148,16 +149,23 @@ func (r *regulator) adjust() {
 	r.delay, r.lasting = delay, min(r.delay, delay)
 	r.peak = max(r.delay, r.peak-time.Duration(float64(r.peak)*fraction(r.elapsed, caution)))
 	r.weigh()
+	r.favor()
 
 	for i := range r.functions {
 		f := &r.functions[i]
 		f.cautious -= r.elapsed
 
 		// One lucky probe does not end a drain.
-		if r.delay > f.tolerance() || (f.trial.draining && r.delay > f.tolerated+f.baseline/2) {
+		long := r.delay > f.tolerance()
+		if (long && !r.spared(f)) || (f.trial.draining && r.delay > f.tolerated+f.baseline/2) {
 			r.try(f)
-		} else {
-			f.trial = trial{}
+
+			continue
+		}
+
+		f.trial = trial{}
+
+		if f == r.favored || (!long && !r.standsBack(f)) {
 			r.grow(f)
 		}
 	}
@@ -209,6 +217,8 @@ func (f *function) fitting() int {
 // cut lowers a limit. At most the excess can be the function's fault, so one whose runs
 // mostly block loses few slots.
 func (r *regulator) cut(f *function) {
+	r.disfavor(f)
+
 	f.limit = min(f.limit, max(f.fitting(), f.trial.held-r.excess(), r.floor()))
 	f.cautious, f.recovering = caution, true
 }

@@ -71,6 +71,31 @@ func TestBystandersAreNotSlowed(t *testing.T) {
 	}
 }
 
+// A new owner gets all loads at once, and knows none of them. If the queue is longer than the runs of its cause explain, it
+// fits those of a waiting handler equally well, and both are cut.
+func TestBystanderGetsFreeOfItsCause(t *testing.T) {
+	t.Parallel()
+
+	waits := load{priority: Awaited, rate: 200, wait: 200 * ms}
+	computes := load{priority: Awaited, wave: 200, compute: 40 * ms, helpers: 1}
+
+	for name, loads := range map[string][]load{
+		"one bystander":    {waits, computes},
+		"three bystanders": {waits, waits, waits, computes},
+		"long waits":       {{priority: Awaited, rate: 50, wait: sec}, computes},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			for seed := range uint64(100) {
+				if median, _ := simulate(t, true, seed, loads...); median > loads[0].wait+sec {
+					t.Errorf("seed %d: the median is %v, for runs that wait %v", seed, median, loads[0].wait)
+				}
+			}
+		})
+	}
+}
+
 // However the work is spread over handlers and goroutines, no excuse lets it delay a heartbeat for long.
 func TestCulpritsStayLimited(t *testing.T) {
 	t.Parallel()
