@@ -120,21 +120,18 @@ func keepOverrides(fresh, running *Config) {
 	}
 }
 
-// mergeTokens repeats in a fresh token setting the program's change from loaded to own. Unless the program has replaced all of
-// the loaded tokens, each counts by itself, so that the file can still revoke its own.
+// mergeTokens repeats in a fresh token setting the program's change from loaded to own. If the program has only added a token,
+// the file still replaces the others. If it has removed one, it may have given that line fewer rights, so no new line counts.
 func mergeTokens(fresh, own, loaded string) string {
 	if own == loaded {
 		return fresh
 	}
 
-	if !shareToken(own, loaded) {
+	if loaded == "" || slices.ContainsFunc(input.Tokens(loaded), func(token string) bool { return !shareToken(token, own) }) {
 		return own
 	}
 
-	removed := func(token string) bool { return shareToken(token, loaded) && !shareToken(token, own) }
-	fromFile := func(token string) bool { return shareToken(token, loaded) || shareToken(token, fresh) }
+	added := slices.DeleteFunc(input.Tokens(own), func(token string) bool { return shareToken(token, loaded) || shareToken(token, fresh) })
 
-	listed, added := slices.DeleteFunc(input.Tokens(fresh), removed), slices.DeleteFunc(input.Tokens(own), fromFile)
-
-	return strings.Join(append(listed, added...), "\n")
+	return strings.Join(append(input.Tokens(fresh), added...), "\n")
 }

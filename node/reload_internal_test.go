@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
@@ -109,16 +110,16 @@ func TestReloadRevokesTheFilesTokenBesideTheProgramsOwn(t *testing.T) {
 	dir := t.TempDir()
 	n := configuredNode(t, func(c *Config) {
 		c.GatewayToken += "\nadded-token"
-		c.AdminToken = "kept-token"
+		c.AdminToken, c.AdminReadToken, _ = strings.Cut(c.AdminToken, "\n")
 	}, "SEGUE_COOKIE="+strongCookie, "SEGUE_GATEWAY_TOKEN_FILE="+writeSecret(t, dir, "gateway", "leaked-token"),
-		"SEGUE_ADMIN_TOKEN_FILE="+writeSecret(t, dir, "admin", "kept-token\nremoved-token"))
+		"SEGUE_ADMIN_TOKEN_FILE="+writeSecret(t, dir, "admin", "admin-token\nreader-token"))
 
 	writeSecret(t, dir, "gateway", "issued-token")
-	writeSecret(t, dir, "admin", "issued-token\nremoved-token")
+	writeSecret(t, dir, "admin", "admin-token\nnext-reader-token")
 	n.reload(t.Context())
 
 	wantTokens(t, n.http.calls, map[string]bool{"leaked-token": false, "issued-token": true, "added-token": true})
-	wantTokens(t, n.http.operators, map[string]bool{"kept-token": false, "issued-token": true, "removed-token": false})
+	wantTokens(t, n.http.operators, map[string]bool{"admin-token": true, "next-reader-token": false})
 }
 
 func TestConfigureSuppliesSecrets(t *testing.T) {
