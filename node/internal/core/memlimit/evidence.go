@@ -32,7 +32,7 @@ type evidence struct {
 	cleared   time.Duration // since it was last a suspect
 	baseline  time.Duration // the delay that other work causes
 	sluggish  bool          // it has a backlog, and its runs may be more work for the processors than [maxTurnover]
-	neglect   float64       // the seconds that its waiters have waited since it was last favored
+	surge     float64       // by how much its runs and waiters have recently grown
 }
 
 // tolerance is the delay up to which the function is not limited. It may add as much as other work causes.

@@ -3,23 +3,19 @@ package memlimit
 // A favored function tolerates this multiple of the delay, which is beyond the variation of the readings.
 const favorFactor = 3
 
-// favor lets one of several functions that are held back grow in a longer queue than its rivals. Functions that grow and are
-// cut alike would never show which of them causes the queue. If the favored one waits, it outgrows the others. If it computes,
-// it is soon cut again, and the next one is favored.
+// favor lets the function that falls behind fastest grow in a longer queue than its rivals. Functions that grow and are cut
+// alike would never show which of them causes the queue. If the favored one waits, it outgrows the others. If it computes, it
+// is soon cut again.
 func (r *regulator) favor() {
 	var next *function
 
 	for i := range r.functions {
 		f := &r.functions[i]
+		f.surge += float64(f.Held+f.Waiting-f.before) - f.surge*fraction(r.elapsed, learning)
+
 		if f.Waiting == 0 || !r.hasRival(f) {
 			r.disfavor(f)
-			f.neglect = 0
-
-			continue
-		}
-
-		f.neglect += float64(f.Waiting) * r.elapsed.Seconds()
-		if next == nil || f.neglect > next.neglect {
+		} else if next == nil || f.surge > next.surge {
 			next = f
 		}
 	}
@@ -32,7 +28,7 @@ func (r *regulator) favor() {
 // disfavor ends the favor of f, if it has it.
 func (r *regulator) disfavor(f *function) {
 	if r.favored == f {
-		r.favored, f.neglect = nil, 0
+		r.favored = nil
 	}
 }
 
@@ -56,5 +52,5 @@ func (r *regulator) spared(f *function) bool {
 
 // standsBack reports whether f must not grow, so that a longer queue can be attributed to the favored function.
 func (r *regulator) standsBack(f *function) bool {
-	return f.cautious > 0 && r.spared(f) && f.Waiting < r.favored.Waiting
+	return f.cautious > 0 && r.spared(f) && f.surge < r.favored.surge && !r.waits(f)
 }

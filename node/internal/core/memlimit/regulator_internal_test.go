@@ -78,11 +78,13 @@ func TestBystanderGetsFreeOfItsCause(t *testing.T) {
 
 	waits := load{priority: Awaited, rate: 200, wait: 200 * ms}
 	computes := load{priority: Awaited, wave: 200, compute: 40 * ms, helpers: 1}
+	floods := load{priority: Awaited, wave: 2000, compute: 40 * ms}
 
 	for name, loads := range map[string][]load{
 		"one bystander":    {waits, computes},
 		"three bystanders": {waits, waits, waits, computes},
 		"long waits":       {{priority: Awaited, rate: 50, wait: sec}, computes},
+		"deep backlogs":    {waits, floods, floods, floods},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
