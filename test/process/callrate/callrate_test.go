@@ -23,6 +23,8 @@ const (
 	sample  = time.Second
 	// A run alternates between the two versions this often, because the speed of a machine drifts.
 	samples = 4
+	// Segue 0.5.0 is the last version that starts every turn at once.
+	withoutAdmission = "a39bc219"
 )
 
 // form starts a cluster of the service as built in source, and returns the URL of its counters.
@@ -125,8 +127,7 @@ func compare(b *testing.B, name string, l load, current, released string) {
 }
 
 func BenchmarkCallRates(b *testing.B) {
-	commits := fleettest.Released(b)
-	source := fleettest.Checkout(b, commits[len(commits)-1], service)
+	source := fleettest.Checkout(b, withoutAdmission, service)
 
 	for size, flags := range map[int][]string{1: nil, 3: {"--production"}} {
 		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
