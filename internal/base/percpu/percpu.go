@@ -8,15 +8,21 @@ package percpu
 import (
 	"iter"
 	"runtime"
-	"sync"
-	"sync/atomic"
+	_ "unsafe" // for go:linkname
 )
 
-// Values are copies of a T, each of which is used by one processor for most of the time.
+// The runtime has no public number of the current processor, but keeps these two functions for libraries
+// (go.dev/issue/67401). A sync.Pool is no substitute: it forgets its entries, so two processors can end up with one copy.
+
+//go:linkname procPin runtime.procPin
+func procPin() int
+
+//go:linkname procUnpin runtime.procUnpin
+func procUnpin()
+
+// Values are copies of a T, one for each processor.
 type Values[T any] struct {
-	all  []padded[T]
-	next atomic.Uint32 // selects the copy for the next processor that has none
-	own  sync.Pool     // holds each processor's *T, since a Pool caches per processor
+	all []padded[T]
 }
 
 // padded prevents false sharing between adjacent copies.
@@ -25,24 +31,23 @@ type padded[T any] struct {
 	_     [128]byte
 }
 
-// New returns zeroed copies, two for each processor. The sync.Pool may forget an idle processor's copy, and Mine
-// then assigns it the next one in turn. The spare copies make it unlikely that another processor is using that
-// one.
+// New returns zeroed copies.
 func New[T any]() *Values[T] {
-	return &Values[T]{all: make([]padded[T], 2*runtime.GOMAXPROCS(0))}
+	return &Values[T]{all: make([]padded[T], runtime.GOMAXPROCS(0))}
 }
 
-// Mine returns this processor's copy. Other processors may share it, and the caller may migrate, so T must be safe
-// for concurrent use.
+// Mine returns this processor's copy. Processors that are added later share it, and the caller may migrate, so T must be
+// safe for concurrent use.
 func (v *Values[T]) Mine() *T {
-	t, ok := v.own.Get().(*T)
-	if !ok {
-		t = &v.all[int(v.next.Add(1))%len(v.all)].value
+	id := procPin()
+
+	procUnpin()
+
+	if id >= len(v.all) {
+		id %= len(v.all)
 	}
 
-	v.own.Put(t)
-
-	return t
+	return &v.all[id].value
 }
 
 // All returns each copy.
