@@ -11,8 +11,8 @@ PKG  ?= ./...
 TEST_FLAGS ?=
 # The other modules that "make build", "make test", "make lint" and "make race" cover.
 MODULES ?= otelsegue test/external test/platform/kubernetes
-# The commits that "make api" compares with.
-RELEASED ?= $(shell cat .ci/released)
+# The released commits, oldest first.
+RELEASED := $(shell cut -c -8 .ci/released)
 EXTERNAL := $(GO) -C test/external
 # Compiler flags for code that is only analyzed, or that runs for seconds.
 UNOPTIMIZED := -N -l -dwarf=false
@@ -157,14 +157,18 @@ passing: ## pass clients between real processes of this version and of Segue 0.5
 deploys: ## deploy DEPLOYS identical releases behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run TestGoodDeploys ./traffic -args -deploys $(or $(DEPLOYS),20) $(if $(filter on,$(BUSY)),-busy)
 
-api: ## check that the exported API is compatible with each commit in RELEASED
+api: ## check that the exported API is compatible with that of each release, as recorded in .ci/apicheck/released
 	$(GO) -C .ci/apicheck test
-	released=$$(mktemp -d); trap 'rm -rf "$$released"' EXIT; \
+	$(GO) -C .ci/apicheck run . -additions ../api-additions check ../.. $(RELEASED:%=released/%.zip)
+	$(GO) -C .ci/apicheck run . check ../../otelsegue $(RELEASED:%=released/%-otelsegue.zip)
+
+.PHONY: api-record
+api-record: ## record the API of each release; needs the Git history
+	sources=$$(mktemp -d); trap 'rm -rf "$$sources"' EXIT; \
 	for commit in $(RELEASED); do \
-	  git archive --prefix=$$commit/ $$commit | tar -x -C "$$released"; \
-	  additions=; [ $$commit != $$(tail -n 1 .ci/released) ] || additions=../api-additions; \
-	  $(GO) -C .ci/apicheck run . "$$released/$$commit" "$(CURDIR)" $$additions; \
-	  $(GO) -C .ci/apicheck run . "$$released/$$commit/otelsegue" "$(CURDIR)/otelsegue"; done
+	  git archive --prefix=$$commit/ $$commit | tar -x -C "$$sources"; \
+	  $(GO) -C .ci/apicheck run . record "$$sources/$$commit" released/$$commit.zip; \
+	  $(GO) -C .ci/apicheck run . record "$$sources/$$commit/otelsegue" released/$$commit-otelsegue.zip; done
 
 endurance: ## replace all nodes 50 times, pause 200 owners and kill leaders, and judge the pauses; needs a quiet machine
 	E2E_TIMES=$(or $(E2E_TIMES),25) $(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run '$(ENDURANCE)' ./e2e -args -judge-times

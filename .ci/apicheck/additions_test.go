@@ -49,7 +49,7 @@ func TestAdditionsMustBeListed(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		err := run([]string{released, current, file})
+		err := checkAgainst(t, released, current, "-additions", file)
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got %v, want %q", listed, err, want)
 		}

@@ -1,9 +1,10 @@
-// Command apicheck reports incompatible changes to the exported API of a module.
+// Command apicheck records the exported API of a module, and reports incompatible changes to it.
 //
-//	apicheck RELEASED_DIR CURRENT_DIR [ADDITIONS_FILE]
+//	apicheck record DIR FILE
+//	apicheck [-additions LIST] check DIR FILE...
 //
-// With ADDITIONS_FILE, it also rejects new exported names in cluster/..., handoff and cmd/... that the file does
-// not list. Users rarely need these packages, yet a name that is released must stay compatible forever.
+// With LIST, it also rejects exported names in cluster/..., handoff and cmd/... that neither the last FILE nor the list
+// has. Users rarely need these packages, yet a name that is released must stay compatible forever.
 //
 // Unlike the apidiff command, whose library it uses, it fails when it finds a change and
 // follows types that moved to another package behind an alias.
@@ -11,6 +12,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"go/types"
 	"os"
@@ -18,7 +20,6 @@ import (
 	"strings"
 
 	"golang.org/x/exp/apidiff"
-	"golang.org/x/tools/go/packages"
 )
 
 func main() {
@@ -29,18 +30,69 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) != 2 && len(args) != 3 {
-		return errors.New("usage: apicheck RELEASED_DIR CURRENT_DIR [ADDITIONS_FILE]")
+	flags := flag.NewFlagSet("apicheck", flag.ContinueOnError)
+	list := flags.String("additions", "", "the file that lists new names in restricted packages")
+
+	if err := flags.Parse(args); err != nil {
+		return err
 	}
 
-	released, err := load(args[0])
+	switch {
+	case flags.Arg(0) == "record" && flags.NArg() == 3:
+		api, err := record(flags.Arg(1))
+		if err != nil {
+			return err
+		}
+
+		return os.WriteFile(flags.Arg(2), api, 0o600)
+	case flags.Arg(0) == "check" && flags.NArg() >= 3:
+		return check(flags.Arg(1), flags.Args()[2:], *list)
+	}
+
+	return errors.New("usage: apicheck record DIR FILE, or apicheck [-additions LIST] check DIR FILE [FILE ...]")
+}
+
+// check compares the module in dir with the recorded APIs, of which the last is the newest.
+func check(dir string, files []string, list string) error {
+	current, err := record(dir)
 	if err != nil {
 		return err
 	}
 
-	current, err := load(args[1])
+	var added []string
+
+	for _, file := range files {
+		released, err := os.ReadFile(file)
+		if err != nil {
+			return fmt.Errorf(`%w; after a release, run "make api-record"`, err)
+		}
+
+		added, err = compare(released, current)
+		if err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+
+		fmt.Println(file, "is compatible")
+	}
+
+	if list == "" {
+		return nil
+	}
+
+	return checkAdditions(list, added)
+}
+
+// compare fails for an incompatible change, and otherwise returns the [additions]. It decodes both records itself, because
+// following a move changes their types.
+func compare(before, after []byte) ([]string, error) {
+	released, err := decode(before)
 	if err != nil {
-		return err
+		return nil, err
+	}
+
+	current, err := decode(after)
+	if err != nil {
+		return nil, err
 	}
 
 	followPublishedTypes(released, current, "handoff/internal/protocol", "handoff/internal/frame")
@@ -60,47 +112,10 @@ func run(args []string) error {
 	}
 
 	if len(breaks) > 0 {
-		return fmt.Errorf("incompatible changes in %s:\n%s", current.Path, strings.Join(breaks, "\n"))
+		return nil, fmt.Errorf("incompatible changes in %s:\n%s", current.Path, strings.Join(breaks, "\n"))
 	}
 
-	if len(args) == 3 {
-		if err := checkAdditions(args[2], additions(current.Path, changes)); err != nil {
-			return err
-		}
-	}
-
-	fmt.Printf("%s: %d released packages are compatible\n", current.Path, len(released.Packages))
-
-	return nil
-}
-
-// load returns the packages under dir that other modules can import.
-func load(dir string) (*apidiff.Module, error) {
-	const mode = packages.NeedName | packages.NeedTypes | packages.NeedModule
-
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
-	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", dir, err)
-	}
-
-	if packages.PrintErrors(all) > 0 || len(all) == 0 {
-		return nil, fmt.Errorf("load %s: not a module that compiles", dir)
-	}
-
-	module := &apidiff.Module{Path: all[0].Module.Path}
-
-	for _, p := range all {
-		if p.Name != "main" && !isSuite(p) && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
-			module.Packages = append(module.Packages, p.Types)
-		}
-	}
-
-	return module, nil
-}
-
-// isSuite reports whether a package is one of those under test/ that declare nothing outside their tests.
-func isSuite(p *packages.Package) bool {
-	return strings.HasPrefix(p.PkgPath, p.Module.Path+"/test/") && p.Types.Scope().Len() == 0
+	return additions(current.Path, changes), nil
 }
 
 // restoreMovedTypes gives each type that moved behind an alias its released package and

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -25,6 +27,72 @@ func writeModule(t *testing.T, public, internal string) string {
 	return dir
 }
 
+// checkAgainst records the module in the directory released, and checks the one in current against that.
+func checkAgainst(t *testing.T, released, current string, flags ...string) error {
+	t.Helper()
+
+	return run(append(flags, "check", current, recorded(t, released)))
+}
+
+func recorded(t *testing.T, dir string) (file string) {
+	t.Helper()
+
+	file = filepath.Join(t.TempDir(), "api.zip")
+	if err := run([]string{"record", dir, file}); err != nil {
+		t.Fatal(err)
+	}
+
+	return file
+}
+
+func TestEachRecordIsCompared(t *testing.T) {
+	const api = "type T int; type G[E any] []E"
+
+	current := writeModule(t, api, "")
+	same, larger := recorded(t, current), recorded(t, writeModule(t, api+"; func Old() {}", ""))
+	empty := filepath.Join(t.TempDir(), "empty.zip")
+
+	if err := os.WriteFile(empty, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for older, want := range map[string]string{larger: "Old: removed", empty: "zip", empty + ".missing": "make api-record"} {
+		if err := run([]string{"check", current, older, same}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", older, err, want)
+		}
+	}
+}
+
+func TestPrivateFieldsCountOnlyByTheirEffect(t *testing.T) {
+	const rest = "; type G[E any] []E; type e struct{ F int }"
+
+	released := writeModule(t, "type T struct{ e; a int }"+rest, "")
+
+	for fields, want := range map[string]string{"e; a *T": "", "e; a struct{ b []int }": "comparable", "a int": "T.F: removed"} {
+		err := checkAgainst(t, released, writeModule(t, "type T struct{ "+fields+" }"+rest, ""))
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: got %v, want %q", fields, err, want)
+		}
+	}
+}
+
+func TestRecordDoesNotDependOnTheDirectory(t *testing.T) {
+	var records [2][]byte
+
+	for i := range records {
+		api, err := record(writeModule(t, "type T int; type G[E any] []E", ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		records[i] = api
+	}
+
+	if !bytes.Equal(records[0], records[1]) {
+		t.Error("the records of two copies of a module differ")
+	}
+}
+
 func TestMovedTypesAreCompared(t *testing.T) {
 	released := writeModule(t, "type T struct{ A int }; func (T) M() {}; type G[E any] []E", "func Removed() {}")
 
@@ -36,7 +104,7 @@ func TestMovedTypesAreCompared(t *testing.T) {
 	} {
 		current := writeModule(t, `import "m/internal/i"; type T = i.U; type G[E any] = i.G[E]`, moved)
 
-		err := run([]string{released, current})
+		err := checkAgainst(t, released, current)
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", moved, err, want)
 		}
@@ -55,7 +123,7 @@ func TestOnlyASuiteWithoutNamesMayBeRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := run([]string{released, writeModule(t, api, "")}); (err == nil) != tt.compatible {
+		if err := checkAgainst(t, released, writeModule(t, api, "")); (err == nil) != tt.compatible {
 			t.Errorf("removal of %s: got %v, want compatible: %t", tt.dir, err, tt.compatible)
 		}
 	}
@@ -67,7 +135,7 @@ func TestReleasedAliasesAreCompared(t *testing.T) {
 	released := writeModule(t, aliases+"i.U", "type U int; func (U) M() {}")
 
 	for moved, compatible := range map[string]bool{"type V int; func (V) M() {}": true, "type V int": false} {
-		if err := run([]string{released, writeModule(t, aliases+"i.V", moved)}); (err == nil) != compatible {
+		if err := checkAgainst(t, released, writeModule(t, aliases+"i.V", moved)); (err == nil) != compatible {
 			t.Errorf("%s: got %v, want compatible: %t", moved, err, compatible)
 		}
 	}
@@ -87,7 +155,7 @@ func exposing(t *testing.T, pkg, name string) string {
 
 func TestPublishedTypesAreFollowed(t *testing.T) {
 	for name, compatible := range map[string]bool{"A": true, "B": false} {
-		if err := run([]string{exposing(t, "internal/httpapi", "A"), exposing(t, "admin", name)}); (err == nil) != compatible {
+		if err := checkAgainst(t, exposing(t, "internal/httpapi", "A"), exposing(t, "admin", name)); (err == nil) != compatible {
 			t.Errorf("field of type admin.%s: got %v, want compatible: %t", name, err, compatible)
 		}
 	}
@@ -103,7 +171,7 @@ func TestOnlyInternalPackagesMayMove(t *testing.T) {
 		{"p", "internal/group/p", "A", false},
 		{"p", "group/p", "A", false},
 	} {
-		if err := run([]string{exposing(t, tt.from, "A"), exposing(t, tt.to, tt.name)}); (err == nil) != tt.compatible {
+		if err := checkAgainst(t, exposing(t, tt.from, "A"), exposing(t, tt.to, tt.name)); (err == nil) != tt.compatible {
 			t.Errorf("%s.A to %s.%s: got %v, want compatible: %t", tt.from, tt.to, tt.name, err, tt.compatible)
 		}
 	}
