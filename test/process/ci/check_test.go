@@ -43,6 +43,21 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 	}
 }
 
+func TestScriptTellsOtherModulesFromPackages(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stubTools("none")
+	m.write(map[string]string{"a/a.go": "", "test/external/e2e/e.go": "", "test/platform/kubernetes/k.go": ""})
+
+	output, _ := m.run("bash", ".ci/check")
+
+	want := []string{"make lint PKG=./a MODULES= test/external test/platform/kubernetes"}
+	if diff := cmp.Diff(want, m.called("make lint")); diff != "" {
+		t.Errorf("calls (-want +got):\n%s\n%s", diff, output)
+	}
+}
+
 func TestScriptFailsWithALateCheck(t *testing.T) {
 	t.Parallel()
 
