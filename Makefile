@@ -365,7 +365,6 @@ installed: ## test an archive and "go install" of the committed HEAD, outside th
 
 .PHONY: image cookie compose up next rollout undo down container variables
 image: ## build the example's images, without downloads
-	rm -rf dist/image
 	install -d dist/image/root && install -d -m 1777 dist/image/root/data dist/image/root/tmp
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/segue ./cmd/segue
 	for r in $(RELEASES); do \
