@@ -343,7 +343,7 @@ scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and
 check: ## check what differs from upstream, or from the commit BASE, without root or Docker
 	bash .ci/check
 
-ci: ## run all required checks, as on a new machine
+ci: ## run the required checks with the group whose turn it is, as on a new machine
 	bash .ci/run
 
 nightly: ## run the long searches, fuzzing and soak tests with fresh seeds: all PARTS, or those named ("list" prints them)

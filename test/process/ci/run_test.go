@@ -28,6 +28,7 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 
 			m := newMachine(t, nil)
 			m.stubTools("none")
+			m.setTurn("0")
 
 			if output, ok := m.run("bash", ".ci/run", section); !ok {
 				t.Errorf("the script failed:\n%s", output)

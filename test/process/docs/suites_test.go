@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -60,7 +61,7 @@ func TestEveryTargetRuns(t *testing.T) {
 
 func TestSeedsAreFixedInCIAndFreshAtNight(t *testing.T) {
 	ci, nightly := invocations(t, ".ci/run"), invocations(t, ".ci/nightly")
-	fixed := regexp.MustCompile(` SEED=\d+`)
+	seeded := func(args string) bool { return strings.Contains(args, ` SEED="$seed"`) }
 
 	for target, recipe := range recipes(t) {
 		if !strings.Contains(recipe, "$(SEED)") {
@@ -68,14 +69,43 @@ func TestSeedsAreFixedInCIAndFreshAtNight(t *testing.T) {
 		}
 
 		for _, args := range ci[target] {
-			if !fixed.MatchString(args) {
-				t.Errorf(".ci/run calls make %s%s without a fixed SEED", target, args)
+			if !seeded(args) {
+				t.Errorf(`.ci/run calls make %s%s without SEED="$seed"`, target, args)
 			}
 		}
 
-		if !slices.ContainsFunc(nightly[target], func(args string) bool { return strings.Contains(args, ` SEED="$seed"`) }) {
+		if !slices.ContainsFunc(nightly[target], seeded) {
 			t.Errorf(`.ci/nightly does not call make %s SEED="$seed"`, target)
 		}
+	}
+}
+
+// With [TestEverySuiteRuns], this shows that each test runs always, in one group or nightly.
+func TestEverySectionRunsAlwaysOrInOneGroup(t *testing.T) {
+	const maxGroups = 3
+
+	ungrouped := matches(`(?m)^ *section (\S+) \d`, read(t, ".ci/run"))
+	groups := map[string]bool{}
+
+	for _, row := range regexp.MustCompile(`(?m)^(group-\S+) +(.*)$`).FindAllStringSubmatch(read(t, ".ci/rotation"), -1) {
+		groups[row[1]] = true
+
+		for name := range strings.FieldsSeq(row[2]) {
+			if !ungrouped[name] {
+				t.Errorf(".ci/rotation: %s is listed twice, or is not a section of .ci/run", name)
+			}
+
+			delete(ungrouped, name)
+		}
+	}
+
+	if len(groups) > maxGroups {
+		t.Errorf(".ci/rotation has %d groups, want at most %d", len(groups), maxGroups)
+	}
+
+	always := []string{"api", "build", "demo-released", "e2e", "lint", "scenarios", "swarm", "tests", "tutorial"}
+	if got := slices.Sorted(maps.Keys(ungrouped)); !slices.Equal(got, always) {
+		t.Errorf("the sections in no group of .ci/rotation are %q, want %q", got, always)
 	}
 }
 
