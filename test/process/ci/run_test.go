@@ -41,6 +41,20 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	}
 }
 
+func TestScriptProvidesWhatANightlyPartNeeds(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stubTools("none")
+
+	output, _ := m.run("env", "SEED=1", "bash", ".ci/nightly", "peers")
+
+	want := []string{"apt-get install -y --no-install-recommends erlang-base redis-server", "make peers"}
+	if diff := cmp.Diff(want, m.called("apt-get install", "dockerd", "make")); diff != "" {
+		t.Errorf("calls (-want +got):\n%s\n%s", diff, output)
+	}
+}
+
 func TestScriptEndsAtAFailedEarlyCheck(t *testing.T) {
 	t.Parallel()
 
