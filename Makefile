@@ -262,6 +262,14 @@ lint: ## run golangci-lint, verify its configuration, and run .ci/stylecheck
 	for module in $(MODULES); do (cd $$module && $(GCL) run); done
 	$(GCL) fmt -d $(PKG)
 
+.PHONY: workflows vulnerabilities
+workflows: ## check the GitHub workflows with actionlint
+	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+vulnerabilities: ## search the modules that users build for known vulnerabilities; VULNDB names another database
+	for module in . otelsegue; do \
+	  $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -C $$module $(if $(VULNDB),-db $(VULNDB)) ./...; done
+
 tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
 	$(GO) -C otelsegue mod tidy -diff

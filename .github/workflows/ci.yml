@@ -1,0 +1,47 @@
+name: CI
+
+on:
+  push:
+    branches: ['**']
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.ref != 'refs/heads/main' }}
+
+jobs:
+  run:
+    # The push has already started a run for a branch of this repository.
+    if: github.event_name == 'push' || github.event.pull_request.head.repo.fork
+    timeout-minutes: 90
+    runs-on: ubuntu-24.04
+    # The scripts install Debian's packages, and start Docker and network namespaces.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size 4g
+      volumes: [/tmp, /var/lib/docker] # an overlay file system cannot hold another
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # tests build the released commits
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/cache@v5
+        with:
+          path: |
+            ~/.cache/go-build
+            /go/pkg/mod
+          key: go-${{ hashFiles('.ci/rotation', '**/go.sum') }}
+          restore-keys: go-
+      - run: bash .ci/run
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: logs
+          path: |
+            dist/ci
+            dist/reach
+            dist/swarm
