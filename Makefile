@@ -65,9 +65,17 @@ AS_ROOT := $(shell [ $$(id -u) = 0 ] && echo env || echo sudo -n)
 # The CLI, asking one node of the containers.
 ADMIN := $(GO) run ./cmd/segue --addr http://$(or $(SEGUE_PUBLISH),127.0.0.1):7981 --token-file $(SEGUE_SECRETS)/admin-token
 
-.PHONY: help
-help: ## list the targets
-	@awk 'BEGIN{FS=":.*## "} /^[a-z0-9-]+:.*## /{printf "  %-11s %s\n",$$1,$$2}' $(MAKEFILE_LIST)
+# The targets that "make help" shows.
+COMMON := check test scenarios lint fmt docs demo ci
+DESCRIBE := awk -F ':.*\#\# ' '/^[a-z0-9-]+:.*\#\# / { printf "  %-16s %s\n", $$1, $$2 }'
+
+.PHONY: help help-all
+help: ## list the targets that a contributor needs
+	@for target in $(COMMON); do grep "^$$target:" Makefile; done | $(DESCRIBE)
+	@echo '"make help-all" lists all targets.'
+
+help-all: ## list all targets
+	@$(DESCRIBE) Makefile | sort
 
 .PHONY: build darwin test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
 build: ## compile and vet everything for this platform
@@ -118,7 +126,7 @@ race: ## run the packages that use goroutines under the race detector, uncached 
 	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
 
 .PHONY: race-build
-race-build: # compiles for "make race"
+race-build: ## compile for "make race"
 	$(GO) list $(RACE) -tags=$(RACE_TAGS) -test -export $$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)) >/dev/null
 
 e2e: ## kill real processes at every step of a session
@@ -313,7 +321,7 @@ simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then wit
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
 .PHONY: overlay replay
-overlay: # the seeded runtime
+overlay: ## generate the seeded runtime
 	$(GO) run ./.ci/replay overlay dist/replay
 
 replay: overlay ## require SEEDS seeds of the swarm and of the orchestrator, starting at SEED, to log identically alone and in a batch
@@ -411,7 +419,7 @@ undo: ## roll that release back
 down: ## remove the containers and their state
 	$(COMPOSE) --profile next down --volumes --timeout 30
 
-variables: # what the test of the containers has to know
+variables: ## print what the test of the containers has to know
 	@echo 'COMPOSE=$(COMPOSE)'
 
 container: ## test the containers: a rollout, a partition and a stop of all old nodes
