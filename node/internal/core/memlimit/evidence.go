@@ -148,11 +148,6 @@ func (r *regulator) learn(f *function) {
 		f.distance += (math.Abs(float64(f.Held-r.computing())) - f.distance) / 8
 	}
 
-	// Background work that is held at its floor gets many readings. One without a queue shows that other work has let up.
-	if f.Priority != Awaited && f.Waiting > 0 && f.Held <= r.floor() && r.delay == 0 {
-		f.baseline /= 2
-	}
-
 	if f.cautious > 0 { // a function that needs cuts must prove its baseline again
 		f.baseline -= time.Duration(float64(f.baseline) * fraction(r.elapsed, doubting))
 

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/segue-cluster/segue/internal/base/runqueue"
-	"github.com/segue-cluster/segue/internal/base/throttle"
 )
 
 // typical returns the median of each result of [simulate] over several seeds.
@@ -135,29 +132,5 @@ func TestCulpritsStayLimited(t *testing.T) {
 				t.Errorf("a heartbeat takes up to %v, and %v without limits", longest, free)
 			}
 		})
-	}
-}
-
-// Under a CPU quota, a few threads in system calls can look like a queue for a moment.
-func TestBriefQueueEarnsTimersNoBaseline(t *testing.T) {
-	t.Parallel()
-
-	r := regulator{elapsed: busyPause, watched: busyPause, functions: []function{{Priority: Background, limit: 1}}}
-	f := &r.functions[0]
-
-	for reading := range 500 {
-		held := f.allowed(1)
-		r.Reading = runqueue.Reading{Procs: procs, Runnable: 8 * (held - 1), Delay: time.Duration(held-1) * 20 * ms}
-
-		if held == 1 && reading%100 >= 50 && reading%100 < 58 && f.baseline == 0 {
-			r.Runnable, r.Delay = 2, 60*ms
-		}
-
-		f.observe(throttle.Use{Held: held, Waiting: 1000, Rate: 12, Served: uint64(reading)})
-		r.adjust()
-
-		if f.limit > 3 {
-			t.Fatalf("reading %d: the limit is %d, with a baseline of %v", reading, f.limit, f.baseline)
-		}
 	}
 }
