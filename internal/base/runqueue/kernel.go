@@ -75,11 +75,17 @@ func (n *nativeThreads) computing(g goroutines) int {
 
 	if time.Now().After(n.next) {
 		busy, all := scanThreads()
-		n.share = min(max(float64(busy-g.running)/float64(g.native), 0), 1)
+		n.share = g.nativeShare(busy)
 		n.next = time.Now().Add(time.Duration(all) * scanRest)
 	}
 
 	return int(math.Round(n.share * float64(g.native)))
+}
+
+// nativeShare returns the share of the native goroutines that compute, given the busy threads. A few of those are the
+// runtime's own, which wait for a processor whenever a quota is used up.
+func (g goroutines) nativeShare(busy int) float64 {
+	return min(max(float64(busy-g.running-fewThreads)/float64(g.native), 0), 1)
 }
 
 // scanThreads counts the threads of the program, and those that run or wait for a processor.

@@ -40,3 +40,20 @@ func TestThreadsWithoutAProcessorAreAQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestThreadsOfTheRuntimeDoNotComputeInC(t *testing.T) {
+	t.Parallel()
+
+	for name, tt := range map[string]struct {
+		native, busy int
+		want         float64
+	}{
+		"three block, and two of the runtime wait": {3, 4, 0},
+		"half of them compute":                     {100, 54, 0.5},
+		"all compute":                              {100, 110, 1},
+	} {
+		if got := (goroutines{running: 2, native: tt.native}).nativeShare(tt.busy); got != tt.want {
+			t.Errorf("%s: share = %v, want %v", name, got, tt.want)
+		}
+	}
+}
