@@ -13,7 +13,7 @@ import (
 func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	t.Parallel()
 
-	const install = "apt-get install -y --no-install-recommends "
+	const install = "apt-get install -y --no-remove --no-install-recommends "
 
 	for section, want := range map[string][]string{
 		"lint":       {"make lint"},
@@ -49,7 +49,7 @@ func TestScriptProvidesWhatANightlyPartNeeds(t *testing.T) {
 
 	output, _ := m.run("env", "SEED=1", "bash", ".ci/nightly", "peers")
 
-	want := []string{"apt-get install -y --no-install-recommends erlang-base redis-server", "make peers"}
+	want := []string{"apt-get install -y --no-remove --no-install-recommends erlang-base redis-server", "make peers"}
 	if diff := cmp.Diff(want, m.called("apt-get install", "dockerd", "make")); diff != "" {
 		t.Errorf("calls (-want +got):\n%s\n%s", diff, output)
 	}
