@@ -26,7 +26,9 @@ jobs:
       fail-fast: false
       matrix:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
-    timeout-minutes: 75
+        include:
+          - {script: run, part: all} # a push that resolves two issues skips a group
+    timeout-minutes: 120
     runs-on: ubuntu-24.04
     # The scripts install Debian's packages, and start Docker and network namespaces.
     container:
@@ -46,14 +48,21 @@ jobs:
             /go/pkg/mod
           key: go-${{ hashFiles('.ci/rotation', '**/go.sum') }}
           restore-keys: go-
-      - run: bash .ci/nightly "$PART"
+      - uses: actions/cache@v5
+        if: matrix.part == 'kubernetes'
+        with:
+          path: ~/.cache/segue
+          key: kubernetes-${{ hashFiles('test/platform/kubernetes/kube/**') }}
+      - run: bash ".ci/$SCRIPT" "$PART"
         env:
+          SCRIPT: ${{ matrix.script || 'nightly' }}
           PART: ${{ matrix.part }}
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: ${{ matrix.part }}
           path: |
+            dist/ci
             dist/kubernetes
             dist/nightly
             dist/reach
