@@ -3,7 +3,7 @@
 //	apicheck record DIR FILE
 //	apicheck [-additions LIST] check DIR FILE...
 //
-// With LIST, it also rejects exported names in cluster/..., handoff and cmd/... that neither the last FILE nor the list
+// With LIST, it also rejects exported names under cluster, in handoff and under cmd that neither the last FILE nor the list
 // has. Users rarely need these packages, yet a name that is released must stay compatible forever.
 //
 // Unlike the apidiff command, whose library it uses, it fails when it finds a change and

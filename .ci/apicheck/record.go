@@ -19,7 +19,10 @@ import (
 // can import, and the module's path as its comment.
 func record(dir string) ([]byte, error) {
 	// Checking types from source is several times cheaper than compiling a release.
-	const mode = packages.NeedName | packages.NeedTypes | packages.NeedModule | packages.NeedSyntax | packages.NeedImports | packages.NeedDeps
+	const (
+		fromSource = packages.NeedSyntax | packages.NeedImports | packages.NeedDeps
+		mode       = packages.NeedName | packages.NeedTypes | packages.NeedModule | fromSource
+	)
 
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
 	if err != nil {
