@@ -80,7 +80,7 @@ help-all: ## list all targets
 .PHONY: build darwin test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
 build: ## compile and vet everything for this platform
 	$(GO) build $(PKG)
-	$(GO) vet $(PKG)
+	$(GO) vet $(PKG) ./.ci/replay ./.ci/stylecheck ./.ci/typecheck
 	for module in $(MODULES); do $(GO) -C $$module build ./...; done
 	[[ "$(MODULES)" != *test/platform/kubernetes* ]] || $(GO) -C test/platform/kubernetes vet -tags kubernetes .
 
@@ -166,6 +166,7 @@ deploys: ## deploy DEPLOYS identical releases behind the guide's nginx under mix
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run TestGoodDeploys ./traffic -args -deploys $(or $(DEPLOYS),20) $(if $(filter on,$(BUSY)),-busy)
 
 api: ## check that the exported API is compatible with that of each release, as recorded in .ci/apicheck/released
+	$(GO) -C .ci/apicheck vet
 	$(GO) -C .ci/apicheck test
 	$(GO) -C .ci/apicheck run . -additions ../api-additions check ../.. $(RELEASED:%=released/%.zip)
 	$(GO) -C .ci/apicheck run . check ../../otelsegue $(RELEASED:%=released/%-otelsegue.zip)
