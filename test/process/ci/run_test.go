@@ -3,6 +3,7 @@
 package ci_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -104,6 +105,22 @@ func TestScriptRefusesAnUnknownSectionAtOnce(t *testing.T) {
 	output, ok := m.run("bash", ".ci/run", "lint", "lnit")
 	if calls := m.called("make"); ok || !strings.Contains(output, "has no section 'lnit'") || len(calls) > 0 {
 		t.Errorf("the script called %q and printed:\n%s", calls, output)
+	}
+}
+
+// A lane that ends during a section must not add its CPU time to that section's.
+func TestScriptCountsOnlyASectionsOwnCPUTime(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, map[string]string{".ci/two": `. .ci/sections
+section busy 5 bash -c 'ulimit -t 2; while :; do :; done' &
+section idle 5 bash -c 'until grep -q ^busy dist/two/times; do sleep 0.1; done; sleep 0.5'`})
+
+	output, _ := m.run("bash", ".ci/two")
+	times, _ := m.run("cat", "dist/two/times")
+
+	if !regexp.MustCompile(`(?m)^busy .* [12]\nidle .* 0$`).MatchString(times) {
+		t.Errorf("want CPU time only for the busy section:\n%s\n%s", times, output)
 	}
 }
 
