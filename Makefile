@@ -277,7 +277,8 @@ workflows: ## check the GitHub workflows with actionlint
 
 vulnerabilities: ## search the modules that users build for known vulnerabilities; VULNDB names another database
 	for module in . otelsegue; do \
-	  $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -C $$module $(if $(VULNDB),-db $(VULNDB)) ./...; done
+	  $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -C $$module $(if $(VULNDB),-db $(VULNDB)) ./... || failed=1; done; \
+	[ -z "$${failed-}" ]
 
 tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
