@@ -27,6 +27,8 @@ type Plan struct {
 	// Forecast is nil if the rollout would be refused, or if a node did not supply measurements. Nodes that run
 	// Segue 0.2.0 never do.
 	Forecast *Forecast `json:"forecast,omitempty"`
+	// Order is nil if shards and clients would move together.
+	Order *Order `json:"order,omitempty"`
 }
 
 // A Forecast estimates the cost of a rollout from the writes observed during half a second, and from a sample of
@@ -59,6 +61,8 @@ type PlannedStage struct {
 	Percent   int    `json:"percent"` // of all shards on the target release after the stage
 	Shards    int    `json:"shards"`
 	Processes uint64 `json:"processes"`
+	// ClientPercent is the share of the clients on the target release. It is set only if the plan has an Order.
+	ClientPercent int `json:"client_percent,omitempty"`
 }
 
 // PlannedMove lists the shards that would move between two nodes.

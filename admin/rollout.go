@@ -65,7 +65,26 @@ type RolloutSummary struct {
 	Gates []string `json:"gates,omitempty"`
 	// Automatic is set if the target release's nodes started the rollout themselves.
 	Automatic bool `json:"automatic,omitempty"`
+	// Order is set if shards and clients change their release one after the other. Stages may then repeat a percentage or
+	// begin with 0, and ClientStages has the clients' percentage for each of them.
+	Order        *Order `json:"order,omitempty"`
+	ClientStages []int  `json:"client_stages,omitempty"`
 }
+
+// An Order says whether the shards or the clients of a rollout go first, and why.
+type Order struct {
+	First  First  `json:"first"`
+	Reason string `json:"reason"`
+}
+
+// First names what a rollout moves first.
+type First string
+
+// The values of [First].
+const (
+	ShardsFirst  First = "shards"  // the release adds something that its clients may call
+	ClientsFirst First = "clients" // the release removes something that the old release's clients may call
+)
 
 // A Rollout is one change of release.
 type Rollout struct {

@@ -123,32 +123,44 @@ func positionCodec() codec[Position] {
 	}
 }
 
-// rewindCodec stores Rewind.Count as the note's version, and the shards as its text, in a hexadecimal bitmap.
-func rewindCodec() codec[Rewind] {
-	return codec[Rewind]{
-		encode: func(r Rewind) (string, error) {
+// shardsCodec stores a set of shards as a hexadecimal bitmap, and decodes them in ascending order.
+func shardsCodec() codec[[]segue.ShardID] {
+	return codec[[]segue.ShardID]{
+		encode: func(shards []segue.ShardID) (string, error) {
 			var bits big.Int
-			for _, shard := range r.Shards {
+			for _, shard := range shards {
 				bits.SetBit(&bits, int(shard), 1)
 			}
 
 			return bits.Text(16), nil
 		},
-		decode: func(version int, text string) (Rewind, bool) {
+		decode: func(_ int, text string) (shards []segue.ShardID, ok bool) {
 			bits, ok := new(big.Int).SetString(text, 16)
 			if !ok {
-				return Rewind{}, false
+				return nil, false
 			}
-
-			r := Rewind{Count: version}
 
 			for shard := range bits.BitLen() {
 				if bits.Bit(shard) == 1 {
-					r.Shards = append(r.Shards, segue.ShardID(shard))
+					shards = append(shards, segue.ShardID(shard))
 				}
 			}
 
-			return r, true
+			return shards, true
+		},
+	}
+}
+
+// rewindCodec stores Rewind.Count as the note's version, and the shards as its text.
+func rewindCodec() codec[Rewind] {
+	set := shardsCodec()
+
+	return codec[Rewind]{
+		encode: func(r Rewind) (string, error) { return set.encode(r.Shards) },
+		decode: func(version int, text string) (Rewind, bool) {
+			shards, ok := set.decode(version, text)
+
+			return Rewind{Count: version, Shards: shards}, ok
 		},
 		number: func(r Rewind) int { return r.Count },
 	}

@@ -105,6 +105,11 @@ func samples() []sample {
 		}).after(1, "after_rollback", 6),
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
+		sampleOf("order", "order", notes.Order.Of(1), notes.Ordering{
+			Request: "r", Adds: true, Removes: true, Older: true, Order: &admin.Order{First: admin.ShardsFirst, Reason: "why"},
+			Stages: []notes.Stage{{Shards: 50}, {Shards: 100, Clients: 50}, {Shards: 100, Clients: 100}}, Added: 1,
+		}),
+		sampleOf("needed", "needed", notes.Needed.Of(1), []segue.ShardID{0, 5, 70}),
 		sampleOf("retry", "retry", notes.Retry.Of(1), notes.Marker{}),
 		sampleOf("regressions", "regressions", notes.Regressions.Of(1), []admin.Regression{{Name: "route GET /a", Failures: true, Accepted: true}}),
 		sampleOf("trial", "trial", notes.Trial.Of(1), true),

@@ -33,6 +33,15 @@ var (
 	FirstStage = PerRollout[ChosenShards]{declare(
 		Spec{Key: "first-stage", Owner: "api", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[ChosenShards]())}
 
+	// Order holds the order of a rollout's shards and clients. Read it with [OrderOf]. Segue 0.6.0 ignores it.
+	Order = PerRollout[Ordering]{declare(
+		Spec{Key: "order", Owner: "order", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[Ordering]())}
+
+	// Needed holds the shards for which calls have waited, which a rollout moves ahead of their stage. A leader of Segue 0.6.0
+	// ignores it.
+	Needed = PerRollout[[]segue.ShardID]{declare(
+		Spec{Key: "needed", Owner: "ahead", Versioning: EveryChange, Eviction: WithRollouts}, shardsCodec())}
+
 	// Retry is set when an operator lets the target release of a failed rollout start another automatic rollout.
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}

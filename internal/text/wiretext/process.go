@@ -20,6 +20,9 @@ func IsParked(detail string) bool { return strings.Contains(detail, parkedUntil)
 // MayHaveRun reports whether an error wrapped [segue.ErrOutcomeUnknown], even if it has another code.
 func MayHaveRun(detail string) bool { return strings.Contains(detail, segue.ErrOutcomeUnknown.Error()) }
 
+// NotYetServed reports whether an error wrapped [segue.ErrNotYetServed], even if it has another code, as that of a handler does.
+func NotYetServed(detail string) bool { return strings.Contains(detail, segue.ErrNotYetServed.Error()) }
+
 // PoisonRequest appears in the error of a request that may have crashed the nodes that ran it, and must not be retried.
 const PoisonRequest = "it may have ended them"
 
