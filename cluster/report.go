@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // report logs the progress of rollouts. Only the leader calls it, so that each change is logged once in the
@@ -41,7 +42,7 @@ func (w *work) report(t *ownership.Table) {
 		}
 
 		log(message, "revision", ro.Revision, "from", ro.From, "to", ro.To, "phase", ro.Phase.String(),
-			"percent", ro.Stages[ro.Stage], "started_by", ro.Actor, "because", cmp.Or(ro.Message, ro.Reason))
+			"percent", notes.OrderOf(t, ro).Stages[ro.Stage].Shards, "started_by", ro.Actor, "because", cmp.Or(ro.Message, ro.Reason))
 
 		reported := *ro
 		w.reported = &reported

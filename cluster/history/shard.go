@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // shards describes a command's effect on the shards that it changed.
@@ -176,7 +177,7 @@ func (n *eventBuilder) rollouts(r Reading, cmd ownership.Command) {
 			n.Alert = phaseAlert(&r.rollout, ro)
 			n.say(RolloutPhase, "rollout %d is %s%s", ro.Revision, ro.Phase, because(phaseReason(ro)))
 		case ro.Stage != r.rollout.Stage:
-			n.say(RolloutStage, "rollout %d advanced to %d%%", ro.Revision, ro.Stages[ro.Stage])
+			n.say(RolloutStage, "rollout %d advanced to %s", ro.Revision, notes.OrderOf(n.t, ro).Describe(ro.Stage))
 		default:
 			return
 		}

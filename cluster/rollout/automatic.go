@@ -69,18 +69,18 @@ func Outcome(ro *ownership.Rollout) string {
 		return ro.Reason
 	}
 
-	if _, ok := AutomaticOf(ro); ok && ro.Phase == ownership.Gating {
+	if _, ok := AutomaticOf(ro); ok && ro.Phase == ownership.Gating && !strings.HasSuffix(ro.Message, awaitsNodes) {
 		// Ignore the stored message: a leader of Segue 0.1.0 takes MaxStageTime literally, and writes that the
 		// next stage starts in a week.
-		return automaticWait(ro)
+		return automaticWait(fmt.Sprintf("%d%%", ro.Stages[ro.Stage]))
 	}
 
 	return ro.Message
 }
 
-func automaticWait(ro *ownership.Rollout) string {
-	return fmt.Sprintf("reached %d%%; continuing once this stage has passed and enough new nodes have joined", ro.Stages[ro.Stage])
-}
+const awaitsNodes = "; continuing once this stage has passed and enough new nodes have joined"
+
+func automaticWait(stage string) string { return "reached " + stage + awaitsNodes }
 
 // Withdrawn reports whether a rollout went back only because its target's nodes were stopped.
 func Withdrawn(ro *ownership.Rollout) bool {

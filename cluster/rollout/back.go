@@ -47,12 +47,15 @@ func back(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 		}
 	}
 
-	p.assign(due, len(due), placement.Eligible(t, placement.OfRelease(ro.From)))
+	waits := len(due) > 0 && handsOver(t, ro, now)
+	if !waits {
+		p.assign(due, len(due), placement.Eligible(t, placement.OfRelease(ro.From)))
+	}
 
 	cmds := p.commands()
 
 	switch {
-	case len(cmds) > 0:
+	case len(cmds) > 0, waits:
 		return cmds
 	case len(due) > 0:
 		return advance(ro, ownership.Failed, ro.Stage, "no node of release "+ro.From+" is left to roll back to", now)

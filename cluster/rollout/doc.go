@@ -10,6 +10,9 @@
 // An operator can choose shards that the first stage moves before any others, or restrict that stage to them. The
 // choice is stored in the note notes.FirstStage.
 //
+// If the releases have different messages, the note notes.Order may move shards and clients one after the other, and the note
+// notes.Needed moves shards ahead of their stage.
+//
 // A rollout can wait between stages, for a duration or until an operator resumes it. An
 // operator can also pause it at any time. Shards that are already assigned then still move,
 // and mirrors remain.
@@ -32,8 +35,8 @@
 // # Guarantees
 //
 // Equal tables yield equal commands. The table accepts each of them, and applying them changes
-// it. No shard is assigned to a fenced or draining node, or to a keeper. A stage never exceeds
-// its share. Shards are taken from their owners and spread over the hosts evenly. Without
+// it. No shard is assigned to a fenced or draining node, or to a keeper. Only needed shards exceed
+// a stage's share. Shards are taken from their owners and spread over the hosts evenly. Without
 // further failures, a rollout ends in a bounded number of steps. An aborted one leaves only
 // held shards on its release, and ends as failed if there are any.
 //

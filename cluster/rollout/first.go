@@ -15,7 +15,7 @@ type chosen struct {
 }
 
 func chosenFor(t *ownership.Table, ro *ownership.Rollout) chosen {
-	if ro.Stage > 0 {
+	if notes.OrderOf(t, ro).Before(ro.Stage).Shards > 0 {
 		return chosen{}
 	}
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
@@ -18,12 +19,16 @@ func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.C
 	}
 
 	switch share, missing := progress(t, ro); {
+	case missing > 0 && handsOver(t, ro, now):
+		return nil
 	case missing > 0:
 		return send(t, ro, share, missing, now)
+	case deserted(t, ro, share):
+		return send(t, ro, share, 0, now)
 	case share.Moving > 0:
-		return nil
+		return sendNeeded(t, ro)
 	case ro.Stage+1 < len(ro.Stages):
-		return reached(ro, now)
+		return reached(t, ro, now)
 	case ro.Bake > 0:
 		return advance(ro, ownership.Baking, ro.Stage, stayedMessage(ro, share), now)
 	default:
@@ -31,14 +36,20 @@ func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.C
 	}
 }
 
-// progress returns the target release's share, and how many more shards the current stage must assign.
+// progress returns the target release's share, and how many more shards the current stage must assign. A stage that has its share
+// does not wait for the shards that move ahead of theirs, so these do not count as moving.
 func progress(t *ownership.Table, ro *ownership.Rollout) (share Share, missing int) {
 	share = shareOf(t, ro.To, ro.Since)
 	if c := chosenFor(t, ro); c.exclusive {
 		return share, c.missing(t, ro)
 	}
 
-	return share, want(share.Total, ro.Stages[ro.Stage]) - share.At - share.Moving - share.Held
+	lacking := want(share.Total, notes.OrderOf(t, ro).Stages[ro.Stage].Shards) - share.At - share.Held
+	if lacking <= 0 && notes.Needed.Of(ro.Revision).Read(t).Found {
+		share.Moving = 0
+	}
+
+	return share, lacking - share.Moving
 }
 
 // overspent pauses or rolls back a rollout that has exceeded its budget of unmovable processes.

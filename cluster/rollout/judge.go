@@ -51,7 +51,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 	switch {
 	case j.Verdict == gate.Fail && Judged(ro) && hosted(t, ro.From):
 		return advance(ro, ownership.RollingBack, ro.Stage, j.Why, at)
-	case ro.Phase != ownership.Gating || (at-ro.Updated < ro.StageTime && !urgent):
+	case ro.Phase != ownership.Gating || (at-ro.Updated < stageTime(t, ro) && !urgent):
 		return nil
 	}
 
@@ -59,9 +59,9 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 
 	switch {
 	case missing > 0 || share.Moving > 0:
-	case j.Verdict == gate.Pass, urgent:
+	case j.Verdict == gate.Pass, urgent, ro.StageTime == ownership.StageHold: // the operator has resumed every stage that was held
 		return advance(ro, ownership.Progressing, ro.Stage+1, "", at)
-	case at-ro.Updated >= ro.StageTime+noDataTimeout:
+	case at-ro.Updated >= stageTime(t, ro)+noDataTimeout:
 		return advance(ro, ownership.Paused, ro.Stage, j.Why, at)
 	}
 

@@ -104,13 +104,3 @@ func want(total int, percent uint8) int { return (total*int(percent) + 99) / 100
 func drains(s *ownership.Shard) bool {
 	return s.Cause == ownership.CauseDrain || s.Cause == ownership.CauseStop
 }
-
-// ClientShare returns the percentage of the clients that belong to a rollout's target. The share is 0 before the first
-// shard has moved, in a stage that is limited to chosen processes, and once the rollout has turned back.
-func ClientShare(t *ownership.Table, ro *ownership.Rollout) int {
-	if ro.Ledger.Shards == 0 || ro.Back() || ro.Phase == ownership.RolledBack || chosenFor(t, ro).exclusive {
-		return 0
-	}
-
-	return int(ro.Stages[ro.Stage])
-}

@@ -6,28 +6,29 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // MaxStageTime is the longest wait between stages, in milliseconds: one week.
 const MaxStageTime = MaxBake
 
 // reached ends a stage that is not the last one.
-func reached(ro *ownership.Rollout, now int64) []ownership.Command {
-	done, next := ro.Stages[ro.Stage], ro.Stages[ro.Stage+1]
+func reached(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
+	o := notes.OrderOf(t, ro)
+	done, next, wait := o.Describe(ro.Stage), o.Describe(ro.Stage+1), o.Wait(ro.Stage, ro.StageTime)
 
-	switch ro.StageTime {
+	switch wait {
 	case 0:
 		return advance(ro, ownership.Progressing, ro.Stage+1, "", now)
 	case ownership.StageHold:
-		return advance(ro, ownership.Paused, ro.Stage, fmt.Sprintf("reached %d%%; resume to continue to %d%%", done, next), now)
+		return advance(ro, ownership.Paused, ro.Stage, fmt.Sprintf("reached %s; resume to continue to %s", done, next), now)
 	}
 
 	if _, ok := AutomaticOf(ro); ok {
-		return advance(ro, ownership.Gating, ro.Stage, automaticWait(ro), now)
+		return advance(ro, ownership.Gating, ro.Stage, automaticWait(done), now)
 	}
 
-	message := fmt.Sprintf("reached %d%%; continuing to %d%% at %s UTC",
-		done, next, time.UnixMilli(now+ro.StageTime).UTC().Format(time.DateTime))
+	message := fmt.Sprintf("reached %s; continuing to %s at %s UTC", done, next, time.UnixMilli(now+wait).UTC().Format(time.DateTime))
 	if len(ro.Gates) > 0 {
 		message += " if its gates pass"
 	}
@@ -42,11 +43,18 @@ func waitBetweenStages(t *ownership.Table, ro *ownership.Rollout, now int64) []o
 	case missing > 0:
 		return advance(ro, ownership.Progressing, ro.Stage,
 			fmt.Sprintf("%d shards left the release during the wait between stages", missing), now)
-	case share.Moving > 0 || now-ro.Updated < ro.StageTime || len(ro.Gates) > 0: // with gates, [Judge] ends the wait
-		return nil
+	case deserted(t, ro, share):
+		return send(t, ro, share, 0, now)
+	case share.Moving > 0 || now-ro.Updated < stageTime(t, ro) || len(ro.Gates) > 0: // with gates, [Judge] ends the wait
+		return sendNeeded(t, ro)
 	}
 
 	return advance(ro, ownership.Progressing, ro.Stage+1, "", now)
+}
+
+// stageTime returns the wait after the current stage, in milliseconds.
+func stageTime(t *ownership.Table, ro *ownership.Rollout) int64 {
+	return notes.OrderOf(t, ro).Wait(ro.Stage, ro.StageTime)
 }
 
 // Pause returns the command that stops a rollout from assigning more shards. It has no effect
