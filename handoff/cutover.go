@@ -16,6 +16,9 @@ const maxShardTimeouts = 10
 // stallInterval is how long nothing must have arrived at the target for a session to count as stalled.
 const stallInterval = time.Second
 
+// yieldInterval is how long a session that only waits for running turns keeps the next one from beginning.
+const yieldInterval = 250 * time.Millisecond
+
 // follow drives the cutovers until the session has ended for every shard, or its stream has failed.
 func (x *session) follow(ctx context.Context) {
 	began := time.Now() // when work on the current shard began
@@ -31,6 +34,9 @@ func (x *session) follow(ctx context.Context) {
 
 	stalls := time.NewTicker(stallInterval)
 	defer stalls.Stop()
+
+	blocked := time.NewTicker(yieldInterval)
+	defer blocked.Stop()
 
 	group := time.NewTicker(groupInterval(x.d.cfg.SessionTimeout))
 	defer group.Stop()
@@ -72,10 +78,12 @@ func (x *session) follow(ctx context.Context) {
 			x.releaseGroup()
 		case <-stalls.C:
 			x.reportBlocked()
+		case <-blocked.C:
+			x.yieldIfBlocked()
 		case <-hurry.C:
 			x.hurry()
 
-			if list := x.blockingTurns(); len(list) > 0 {
+			if list := x.blockingTurns(x.d.cfg.SessionTimeout / 4); len(list) > 0 {
 				x.d.cfg.Logger.WarnContext(ctx, "handler is stuck; its process cannot move",
 					"because", BusyText(list), "session", x.id, "to", x.to.Node)
 			}
@@ -142,16 +150,28 @@ func (x *session) timeLeft(began time.Time) time.Duration {
 // overdue returns the reason for aborting a session that has timed out.
 func (x *session) overdue() string {
 	why := "the session took longer than " + x.d.cfg.SessionTimeout.String()
-	if list := x.blockingTurns(); len(list) > 0 {
+	if list := x.blockingTurns(x.d.cfg.SessionTimeout / 4); len(list) > 0 {
 		why += ": " + BusyText(list)
 	}
 
 	return why
 }
 
-// blockingTurns returns the turns for which a session waits, the longest first: their
+// yieldIfBlocked lets the next session with the same target begin, if this one only waits for running turns. Their calls may be
+// waiting for the shards of that session.
+func (x *session) yieldIfBlocked() {
+	x.mu.Lock()
+	idle := len(x.queue.remaining)+len(x.queue.ready)+len(x.copies) == 0 && time.Since(x.arrived) >= yieldInterval
+	x.mu.Unlock()
+
+	if idle && !x.freed && len(x.blockingTurns(yieldInterval)) > 0 {
+		x.free()
+	}
+}
+
+// blockingTurns returns the turns that have run for at least some time and for which a session waits, the longest first: their
 // processes cannot be cut over before they have ended.
-func (x *session) blockingTurns() []Busy {
+func (x *session) blockingTurns(least time.Duration) []Busy {
 	x.mu.Lock()
 	open := slices.Collect(maps.Keys(x.open))
 	x.mu.Unlock()
@@ -160,7 +180,7 @@ func (x *session) blockingTurns() []Busy {
 
 	now := x.d.cfg.Moment().Now
 	for _, shard := range open {
-		x.d.Inspect(shard, func(r *Replica) { list = append(list, protocol.RunningTurns(r, now, x.d.cfg.SessionTimeout/4)...) })
+		x.d.Inspect(shard, func(r *Replica) { list = append(list, protocol.RunningTurns(r, now, least)...) })
 	}
 
 	list = slices.DeleteFunc(list, func(b Busy) bool { return !protocol.BlocksCutover(b) })

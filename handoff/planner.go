@@ -11,7 +11,7 @@ import (
 const planInterval = 100 * time.Millisecond // how often the planner runs without being woken
 
 // plan opens sessions for the shards that should be elsewhere, until ctx is
-// done. At most one session per target is open.
+// done. At most one session per target is at work.
 func (d *Driver) plan(ctx context.Context) {
 	tick := time.NewTicker(planInterval)
 	defer tick.Stop()
