@@ -12,6 +12,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
 
 // Call sends a message to a process on any node and returns its reply. It is the untyped form of [Handle.Call] and
@@ -107,6 +109,7 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 
 	q.Identify(once)
 	q.Callers = parent.Callers
+	parent.Handler.NoteCallee(h)
 	// Inline lets the handler run on this goroutine. That is ruled out if the caller is itself a handler, whose
 	// turn the called handler could otherwise block, or end with runtime.Goexit.
 	q.Inline = h.NonBlocking && parent.Callers == ""
@@ -115,10 +118,23 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 	n.calls.Router.Release(q)
 
 	if err != nil {
+		if router.Unserved(err) {
+			excuse(ctx, &parent)
+		}
+
 		return *new(R), err
 	}
 
 	return router.DecodeReply[R](addr, h, &reply)
+}
+
+// excuse keeps the gates from counting the failure of the handler or HTTP request that has made a call.
+func excuse(ctx context.Context, parent *host.Parent) {
+	if parent.Unserved != nil {
+		parent.Unserved.Store(true)
+	}
+
+	routestats.Excuse(ctx)
 }
 
 // Watch yields the result of a query, and yields it again whenever it changes. It is the untyped form of

@@ -34,10 +34,16 @@ func (n *Node) openCluster(shared *core.Config, stored *storage.Config) error {
 		return fmt.Errorf("encode the schemas: %w", err)
 	}
 
+	steps, err := wire.Marshal(shared.Contract().Steps)
+	if err != nil {
+		return fmt.Errorf("encode the steps: %w", err)
+	}
+
 	catalog := shared.Catalog()
 	introduction := stored.Introduce(map[string][]byte{
 		peer.ExtManifests:   manifests,
 		peer.ExtCatalog:     catalog.Encode(),
+		peer.ExtSteps:       steps,
 		image.ExtLargeState: {},
 		image.ExtPatches:    {},
 		image.ExtMajors:     {},

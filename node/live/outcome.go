@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/release/routestats"
 )
@@ -33,7 +34,7 @@ func (s *socket) count(f *frame, run routestats.Run, err error) {
 	name, exposed := s.entryPoint(f)
 	run.Key, run.Lasts = f.Key, true // a call too is authorized by the cookies of its socket's handshake
 
-	if errors.Is(err, segue.ErrNotYetServed) { // the process is still on the old release
+	if router.Unserved(err) { // a process is on the other release
 		return
 	}
 

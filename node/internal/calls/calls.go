@@ -51,6 +51,8 @@ func New(cfg Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 		Pending:     c.Pending,
 		Lifecycle:   c.Lifecycle,
 		Peers:       c.Peers,
+		Contracts:   c.Contracts,
+		Ahead:       c.Ahead,
 		Log:         c.Log,
 		CallTimeout: c.CallTimeout,
 		Background:  c.Jobs.Background,

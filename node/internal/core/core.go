@@ -11,7 +11,9 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
+	"github.com/segue-cluster/segue/node/internal/core/ahead"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
+	"github.com/segue-cluster/segue/node/internal/core/contract"
 	"github.com/segue-cluster/segue/node/internal/core/control"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/job"
@@ -61,6 +63,11 @@ func (c *Config) Catalog() peer.Catalog {
 	return catalog
 }
 
+// Contract returns what this release offers its callers.
+func (c *Config) Contract() *contract.Contract {
+	return contract.New(c.Name.Release, c.Catalog().Heads, c.Registry.Manifests(), contract.StepsOf(c.Registry))
+}
+
 // Subsystem holds the shared components of a node.
 type Subsystem struct {
 	Config
@@ -71,6 +78,8 @@ type Subsystem struct {
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Catalogs  *peer.Catalogs
+	Contracts *peer.Contracts
+	Ahead     *ahead.Mover
 	Consent   *major.Consent
 	Images    *image.Codec
 	Pending   *pending.Table
@@ -117,12 +126,17 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 		Mux:     &peer.Mux{},
 	}
 
+	s.Contracts = &peer.Contracts{Own: cfg.Contract()}
+	s.Ahead = ahead.NewMover(cl, s.Contracts, cfg.Clock, cfg.Log, s.Metrics.CountDroppedFields)
+	s.Images.Drop = s.Ahead.Drop
 	s.Pending.Memory = s.Memory.Requests
 
 	s.AddTask("cluster", cl.Run)
 	s.AddPassiveLoop(func(ctx context.Context) { s.Memory.Run(ctx, s.Log) })
 	s.AddPassiveLoop(s.Memory.Processors.Run)
 	s.AddLoop(s.Catalogs.Run)
+	s.AddLoop(s.Ahead.Follow)
+	s.AddLoop(s.Ahead.Run)
 
 	if s.Kinds.WantsMirrors() {
 		s.AddTask("mirrors", func(ctx context.Context) error { return control.AllowMirrors(ctx, cl, s.Log) })
@@ -137,6 +151,7 @@ func (s *Subsystem) Introduced(id segue.NodeID, entries map[string][]byte) {
 	s.Images.Met(entries[peer.ExtManifests])
 	s.Peers.Introduced(id, entries)
 	s.Catalogs.Introduced(id, entries)
+	s.Contracts.Introduced(id, entries)
 }
 
 // ServePeer answers a request from another node, once this one has started.

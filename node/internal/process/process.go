@@ -73,6 +73,8 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 
 	s.Operator.AdmitCopy = s.Limiter.AdmitCopy
 	h.AdmitTurn = s.Limiter.AdmitTurn
+	h.AdmitHandler = c.Ahead.AdmitTurn
+	s.Stats.Arrives = c.Ahead.Arrives
 	h.Arrived = s.Limiter.Arrived
 	h.Created = s.Limiter.Created
 	h.Observe(s.Stats.Observer())

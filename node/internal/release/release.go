@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
+	"github.com/segue-cluster/segue/node/internal/release/order"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"
 	"github.com/segue-cluster/segue/node/internal/release/replay"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
@@ -66,6 +68,7 @@ type Subsystem struct {
 	Preflight *preflight.Checker
 	Compat    *preflight.Compatibility
 	Guard     *preflight.AnswersGuard
+	Order     *order.Planner
 	Gates     *gates.Evaluator
 	Routes    *routestats.Stats
 	Passed    *traffic.Receiver
@@ -89,6 +92,7 @@ func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 	s.Gates = s.newGates(cfg, c, p)
 	s.Hooks = newHooks(cfg, c)
 	s.addReadiness(cfg, c, p)
+	s.addOrder(cfg, c)
 
 	return s
 }
@@ -119,7 +123,7 @@ type Operator interface {
 // Connect completes the subsystem with the components above it, before the node runs. The function explain adds to a
 // reason whatever keeps shards from moving, and fit returns why the node cannot serve passed clients.
 func (s *Subsystem) Connect(operator Operator, explain func(reason string) string, fit func() error) {
-	s.Passed.Fit = fit
+	s.Passed.Fit = func() error { return cmp.Or(fit(), s.awaitsShards()) }
 
 	if s.checksAnswers {
 		s.Guard.Check = operator.CheckAnswers

@@ -93,17 +93,14 @@ func (s *Service) Answer(ctx context.Context, t Topic, query *router.Request) (h
 	q := &answerRequest{Stream: t.Stream, Public: t.Format.Public, Query: query.Body, Want: query.Want, Quoted: t.Format.Quoted}
 
 	for {
-		a, err := ask[answer](ctx, s, s.Router.Call, t, answerMessage, q, query.Callers)
+		a, err := ask[answer](ctx, s, s.Router.Call, t, answerMessage, q, query)
 
 		switch {
 		case k != nil && k.Load != nil && query.ReadOnly && errors.Is(err, segue.ErrNotFound):
 			err = s.Router.Call(ctx, query) // an ordinary call lets the kind's Load function create the process
 		case err != nil:
 		case a.Head != 0:
-			err = query.Message.Downgrade(&q.Query, a.Head)
-			if err != nil {
-				err = fmt.Errorf("convert the query for the owner's older release: %w: %w", segue.ErrNotYetServed, err)
-			}
+			err = s.Router.Offer(query, &q.Query, a.Head)
 		case a.Reply.Code != "":
 			err = kind.ReplyError(k, &a.Reply)
 		default:

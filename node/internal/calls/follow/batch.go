@@ -97,7 +97,7 @@ func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from ev
 		q.Format = Format{Version: uint32(def.Event.Head()), Public: t.Format.Public}
 	}
 
-	p, err := ask[page](ctx, s, call, t, pageMessage, q, "")
+	p, err := ask[page](ctx, s, call, t, pageMessage, q, nil)
 	if err == nil && def != nil {
 		err = def.Event.Check(p.Version, p.Fingerprint)
 	}

@@ -99,7 +99,9 @@ func (s *Service) leave(f *feed) {
 }
 
 // ask runs one of the built-in turns of [Commands] at the owner of a topic's process, and decodes the reply.
-func ask[R, Q any](ctx context.Context, s *Service, call watch.Caller, t Topic, message string, request *Q, callers string) (*R, error) {
+func ask[R, Q any](
+	ctx context.Context, s *Service, call watch.Caller, t Topic, message string, request *Q, query *router.Request,
+) (*R, error) {
 	body, err := wire.Marshal(request)
 	if err != nil {
 		return nil, codec.BadRequest(err)
@@ -108,7 +110,11 @@ func ask[R, Q any](ctx context.Context, s *Service, call watch.Caller, t Topic, 
 	q := s.Router.Acquire()
 	defer s.Router.Release(q)
 
-	q.Addr, q.Callers = t.Addr, callers
+	q.Addr, q.Stream, q.Query = t.Addr, t.Addr.Kind+"."+t.Stream, query
+	if query != nil {
+		q.Callers = query.Callers
+	}
+
 	q.ReadOnly, q.Body = true, handoff.Body{Name: message, Codec: handoff.CodecMsgpack, Bytes: body}
 
 	if message == answerMessage {

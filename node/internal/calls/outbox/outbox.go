@@ -97,7 +97,8 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 		q.History = *c
 
 		if k := ob.Kinds[to.Kind]; k != nil && k.Handlers[q.Body.Name] != nil {
-			q.Message = k.Handlers[q.Body.Name].Message
+			q.Handler = k.Handlers[q.Body.Name]
+			q.Message = q.Handler.Message
 		}
 
 		err = ob.Barrier(ctx, from, to, func() error { return ob.Router.Call(ctx, q) })

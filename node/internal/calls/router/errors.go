@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/rpc"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
-	"github.com/segue-cluster/segue/node/internal/core/pending"
 )
 
 var errNotSent = errors.New("the request was not sent")
@@ -101,19 +100,6 @@ func (rt *Router) yielding(addr segue.Address, message string, readOnly bool) er
 	return fmt.Errorf("%s: %w: %w", addr, why, segue.ErrRetry)
 }
 
-// refused turns a refusal into an error. A message that this release defines and the owner's does not gets
-// [segue.ErrNotYetServed].
-func (rt *Router) refused(q *Request, o *pending.Outcome) error {
-	k := rt.Kinds[q.Addr.Kind]
-	ours := k != nil && k.Handlers[q.Body.Name] != nil
-
-	if ours && (o.Refusal == segue.ErrUnknownMessage.Code() || o.Refusal == segue.ErrUnknownKind.Code()) {
-		return fmt.Errorf("%s: the owner's release does not define it: %w", q.Addr, segue.ErrNotYetServed)
-	}
-
-	return segue.FromCode(o.Refusal, o.Detail)
-}
-
 // deadlineExceeded returns the error for a request that timed out or was canceled. The error matches the cause of
 // ctx, and [segue.ErrOutcomeUnknown] for a write that may have run.
 func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknown error) error {
@@ -134,6 +120,10 @@ func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknow
 
 	if errors.Is(cause, lifecycle.ErrStopped) { // the code must not claim a refusal if the write may have run
 		e.conditions[0], e.last = cmp.Or(unknown, cause), nil
+	}
+
+	if errors.Is(last, errAwaitsShard) {
+		e.conditions = append(e.conditions, segue.ErrNotYetServed)
 	}
 
 	if unknown != nil {

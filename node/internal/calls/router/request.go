@@ -33,7 +33,7 @@ func (q *Request) Encode(addr segue.Address, h *kind.Handler, message any, reply
 
 	q.Addr = addr
 	q.ReadOnly = h.Query
-	q.Message = h.Message
+	q.Handler, q.Message = h, h.Message
 	if h.Reply != nil {
 		q.Want = uint32(h.Reply.Head())
 	}
@@ -52,9 +52,16 @@ type Request struct {
 	Inline   bool // the calling goroutine may run the turn of a local process
 	Body     handoff.Body
 	Message  *codec.Schema // schema of Body; nil if it has no content or is JSON
+	Handler  *kind.Handler // nil if this release does not define the message
 	Want     uint32
 	ID       handoff.ClientID // deduplicates the request, see [host.OnceID]; zero if a client session does
 	Digest   uint64           // digest of Body, if a caller chose the ID; see [handoff.Request]
+
+	// A built-in request may read a stream, named as its schema is, and run a query.
+	Stream string
+	Query  *Request
+
+	asked segue.NodeID // the owner of the latest attempt; zero for a quarantined process
 
 	Sender  segue.Address // set for a message between processes
 	Callers string        // the processes whose handlers wait for this request; see [handoff.Request]

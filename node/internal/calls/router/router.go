@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/node/internal/core/ahead"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
@@ -30,6 +31,8 @@ type Router struct {
 	Pending     *pending.Table
 	Lifecycle   *lifecycle.State
 	Peers       *peer.Client
+	Contracts   *peer.Contracts
+	Ahead       *ahead.Mover
 	Log         *slog.Logger
 	CallTimeout time.Duration
 	Background  *sync.WaitGroup              // goroutines that the node waits for at its end
@@ -65,6 +68,10 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 	q.until, ok = ctx.Deadline()
 	if !ok {
 		q.until = q.began.Add(rt.CallTimeout)
+	}
+
+	if q.Handler != nil {
+		q.Handler.NoteCall(q.began)
 	}
 
 	// An expired request is not sent, because it might still run.
@@ -198,7 +205,7 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 				hint = o.Owner // follow this redirect at once; later ones back off
 			}
 		case err == nil && o.Refusal != "":
-			err = rt.refused(q, o)
+			err = rt.refused(ctx, q, o)
 			rt.Refusals.refused(q, now, err)
 		case err == nil:
 			rt.Refusals.answered(q)
@@ -211,9 +218,12 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 			unknown = segue.ErrOutcomeUnknown
 		}
 
-		if q.awaitsMemory(err, now) {
+		switch {
+		case q.awaitsMemory(err, now):
 			wait = MaxBackoff
-		} else if !Retryable(err) {
+		case errors.Is(err, errAwaitsShard):
+			wait = min(wait, shardPoll)
+		case !Retryable(err):
 			rt.Refusals.answered(q)
 
 			return withUnknownOutcome(err, unknown)
@@ -259,7 +269,11 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 		return ownerAway(rt.Cluster, q.shard, owner)
 	}
 
-	req.Body = q.Body
+	req.Body, q.asked = q.Body, owner
+	if quarantined {
+		q.asked = segue.NodeID{}
+	}
+
 	if owner == rt.Cluster.ID() || (!quarantined && rt.Lifecycle.Driver().Forwards(q.shard)) {
 		return rt.callLocal(ctx, q, req)
 	}
@@ -305,33 +319,4 @@ func (rt *Router) callLocal(ctx context.Context, q *Request, req *handoff.Reques
 	}
 
 	return nil
-}
-
-// bodyFor returns the body in a version that the owner reads, because the newer release converts.
-func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (handoff.Body, error) {
-	if q.Message == nil || q.Body.Codec != handoff.CodecMsgpack || q.Message.Head() == q.Message.Oldest {
-		return q.Body, nil
-	}
-
-	// A peer announces its versions when a connection opens.
-	if !rt.Peers.Knows(owner) {
-		bounded, cancel := q.bounded(ctx)
-		err := rt.Cluster.Greet(bounded, owner)
-
-		cancel()
-
-		if err != nil {
-			return handoff.Body{}, fmt.Errorf("%s: %w: %w", q.Addr, segue.ErrRetry, err)
-		}
-	}
-
-	body := q.Body
-
-	if v, known := rt.Peers.Head(owner, q.Message.Name()); known {
-		if err := q.Message.Downgrade(&body, v); err != nil {
-			return handoff.Body{}, fmt.Errorf("convert the message for the owner's older release: %w: %w", segue.ErrNotYetServed, err)
-		}
-	}
-
-	return body, nil
 }

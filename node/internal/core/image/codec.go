@@ -29,6 +29,8 @@ type Codec struct {
 	Time func() clustertime.Instant
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
+	// Drop decides whether a forwarded message may lose values; see [codec.Schema.Offer]. Optional.
+	Drop func(message string) error
 	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes.
 	// Without it, no patches are made.
 	PatchBudget func() int64
@@ -172,7 +174,10 @@ func (x *Codec) Inherits(p handoff.Peer, kindName string) bool {
 // AdaptRequest converts a request that is forwarded to a peer. If the peer's release cannot
 // express it, it keeps its version and is refused there.
 func (x *Codec) AdaptRequest(to Audience, process segue.Address, b *handoff.Body) {
-	_ = to.downgrade(x.Kinds[process.Kind], b)
+	if s := x.Kinds[process.Kind].message(b.Name).Request; s != nil {
+		_ = s.Offer(b, to.Version(s), x.Drop)
+	}
+
 	x.StripZones(to.node, b)
 }
 

@@ -126,6 +126,8 @@ type Handler struct {
 	run         func(t Turn, state, message any) (any, error)
 	also        []string // other messages of the same Go type
 	ID          FuncID   // set by [NewSet]
+	FullName    string   // "kind.message"; set by [NewSet]
+	usage       *usage
 }
 
 // A Turn is the first argument of a handler. The host implements it.

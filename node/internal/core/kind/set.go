@@ -42,7 +42,7 @@ func (s *Set) numbered(k *Kind) *Kind {
 
 	for name, shared := range k.Handlers {
 		h := *shared
-		h.ID = s.nextID()
+		h.ID, h.FullName, h.usage = s.nextID(), k.Name+"."+name, newUsage()
 		own.Handlers[name] = &h
 	}
 

@@ -29,6 +29,7 @@ type Metrics struct {
 	calls     *prometheus.CounterVec
 	Dropped   *prometheus.CounterVec
 	Failures  *prometheus.CounterVec
+	fields    *prometheus.CounterVec
 	followers *prometheus.GaugeVec
 	Turns     *TurnTimes
 	ok        *percpu.Values[atomic.Uint64] // successful calls that Collect has not yet added to calls
@@ -73,13 +74,17 @@ func New() *Metrics {
 			Name: "segue_background_failures_total",
 			Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter or dropped.",
 		}, []string{"outcome"}),
+		fields: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "segue_dropped_fields_total",
+			Help: "Calls that ran on another release without some fields of their message or reply, by the name of that.",
+		}, []string{"name"}),
 		followers: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "segue_followers", Help: "Streams and queries that clients follow through this node, by way: gateway or live.",
 		}, []string{"via"}),
 		Turns: newTurnTimes(), ok: percpu.New[atomic.Uint64](),
 	}
 	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.Failures, m.followers, m.Turns)
-	m.Registry.MustRegister(m.differed)
+	m.Registry.MustRegister(m.differed, m.fields)
 
 	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
 		m.Dropped.WithLabelValues(what) // a series must exist at 0 for its first increase to show
@@ -98,6 +103,9 @@ const (
 	DroppedMessage    = "message"
 	DroppedActivation = "activation"
 )
+
+// CountDroppedFields counts a message or reply that has lost values on its way between releases.
+func (m *Metrics) CountDroppedFields(name string) { m.fields.WithLabelValues(name).Inc() }
 
 // CountFollowers returns a function that adjusts the number of followers that connect in one way.
 func (m *Metrics) CountFollowers(via string) func(delta float64) {

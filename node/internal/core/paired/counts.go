@@ -179,3 +179,15 @@ func (r Reading) AddIncrease(earlier, later Reading) {
 		r[name] = sum
 	}
 }
+
+// ForgetDurations makes all runs count as fast.
+func (r Reading) ForgetDurations() {
+	for name, entry := range r {
+		for shard, c := range entry.Shards {
+			entry.Shards[shard] = c[:min(len(c), int(slower))]
+		}
+
+		entry.Faults.Hangs = 0
+		r[name] = entry
+	}
+}

@@ -46,6 +46,7 @@ const (
 	MethodProtection                    // report how it protects its state
 	MethodStore                         // report whether it can use its store
 	MethodReading                       // record the sender's measurements, and list the slow parts of the cluster
+	MethodUse                           // report whether it has clients, and which handlers it has called
 
 	endOfMethods
 )

@@ -89,9 +89,7 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 		r.Message = rollout.DescribeTrial(t, ro)
 	}
 
-	for _, s := range ro.Stages {
-		r.Stages = append(r.Stages, int(s))
-	}
+	showStages(&r.RolloutSummary, t, ro)
 
 	if ro.Budget.Set {
 		most := int(ro.Budget.Most)
@@ -268,6 +266,7 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 	var (
 		cmd         ownership.RolloutStart
 		known, next segue.Revision
+		ordering    notes.Ordering
 		failure     string
 		err         error
 	)
@@ -280,7 +279,11 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 		cmd, known, err = b.startCommand(t, req, "")
 	})
 
-	if err == nil && known == 0 && compare {
+	if err == nil && known == 0 {
+		ordering, failure = b.Preflight.Order.Plan(ctx, &cmd, len(chosen.Canary) > 0, restart)
+	}
+
+	if err == nil && known == 0 && failure == "" && compare {
 		failure, err = b.passAnswers(ctx, &req, next)
 	}
 
@@ -289,7 +292,8 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 	}
 
 	if err == nil && known == 0 && failure == "" {
-		err = errors.Join(b.chooseFirstStage(ctx, req, next, chosen), b.Preflight.AcceptRestarts(ctx, req.To, next, restart))
+		err = errors.Join(b.chooseFirstStage(ctx, req, next, chosen), b.Preflight.AcceptRestarts(ctx, req.To, next, restart),
+			b.recordOrder(ctx, &req, next, ordering))
 	}
 
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/throttle"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // A callScope is what the calls of a running handler or loader inherit.
@@ -19,6 +20,8 @@ type callScope struct {
 	callers  string    // the chain of processes that wait for this handler, to detect call cycles
 	deadline time.Time // zero for none
 	slot     throttle.Loan
+	handler  *kind.Handler // nil for a loader
+	unserved atomic.Bool   // a call has failed because its owner is on another release
 	closed   atomic.Bool
 	replay   bool        // the handler runs on a copy, and must not call
 	called   atomic.Bool // the handler has attempted a call on a copy
@@ -54,10 +57,18 @@ func (t *Turn) scope() *callScope {
 	x := t.ensureExtras()
 	if x.scope == nil {
 		x.scope = t.h.newScope(t.p, t.effect)
+		x.scope.handler = t.handler
 		x.scope.closed.Store(t.returned)
 	}
 
 	return x.scope
+}
+
+// unserved reports whether a call of the handler has failed because its owner is on another release.
+func (t *Turn) unserved() bool {
+	s := t.peekExtras().scope
+
+	return s != nil && s.unserved.Load()
 }
 
 // Deadline returns when the caller stops waiting.
@@ -81,6 +92,8 @@ type Parent struct {
 	Callers  string
 	Deadline time.Time
 	Slot     *throttle.Loan // to be lent for the duration of the call
+	Handler  *kind.Handler
+	Unserved *atomic.Bool // to be set if the call fails because its owner is on another release
 }
 
 // Inherit returns the parent of a call made with ctx. It refuses a call to a process that waits for that parent,
@@ -102,7 +115,7 @@ func (h *Host) Inherit(ctx context.Context, to segue.Address) (Parent, error) {
 		return Parent{}, fmt.Errorf("%w: %s; replace one call with Turn.Send", segue.ErrCallCycle, path)
 	}
 
-	return Parent{Callers: callers, Deadline: s.deadline, Slot: &s.slot}, nil
+	return Parent{Callers: callers, Deadline: s.deadline, Slot: &s.slot, Handler: s.handler, Unserved: &s.unserved}, nil
 }
 
 func chainLink(addr segue.Address) string { return "\n" + strconv.Quote(addr.String()) }

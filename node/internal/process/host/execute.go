@@ -137,7 +137,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return refuse(err)
 	}
 
-	if err := h.admitWrite(p, m, e.Timer); err != nil {
+	if err := h.admitHandler(p, m, e); err != nil {
 		return skip(err)
 	}
 
@@ -219,22 +219,25 @@ func (h *Host) admit(p *process) error {
 // refusedTimerDelay is how long a timer waits after one of the [Hooks] has refused it.
 const refusedTimerDelay = 5 * time.Second
 
-// admitWrite returns an error if a handler may not change p now. A timer stays due, and fires again.
-func (h *Host) admitWrite(p *process, m *kind.Handler, timerID string) error {
-	if h.AdmitWrite == nil || m.Query {
-		return nil
+// admitHandler returns an error if a handler may not run on p now. A timer stays due, and fires again.
+func (h *Host) admitHandler(p *process, m *kind.Handler, e *handoff.Effect) (err error) {
+	if h.AdmitWrite != nil && !m.Query {
+		err = h.AdmitWrite(p.kind.Name, e.Timer != "")
 	}
 
-	err := h.AdmitWrite(p.kind.Name, timerID != "")
-	if err != nil && timerID != "" {
-		h.schedule(p, nil, timerID, h.now()+int64(refusedTimerDelay))
+	if err == nil && h.AdmitHandler != nil {
+		err = h.AdmitHandler(p.shard, p.Addr, m, e.Request, e.Expires)
+	}
+
+	if err != nil && e.Timer != "" {
+		h.schedule(p, nil, e.Timer, h.now()+int64(refusedTimerDelay))
 	}
 
 	return err
 }
 
 func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
-	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, reads: m.Query}
+	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, handler: m, reads: m.Query}
 
 	if t.state == nil || p.kind.Activate != nil {
 		state, res := h.prepare(p, e, !m.Query && !m.MustExist)
@@ -286,6 +289,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 	}
 
 	switch {
+	case res.Reply.Code != "" && t.unserved(): // the rollout is at fault, not the handler
 	case res.Reply.Code != "":
 		h.observers.declined(p, m, &e.Request.Body, res.Reply.Detail)
 		h.observers.failed(p, m.ID, res.Reply.Detail, res.Reply.Body.Bytes != nil)
@@ -309,7 +313,10 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 // timerFailed reports the error of a timer's handler, which no reply carries.
 func (h *Host) timerFailed(t *Turn, m *kind.Handler, id string, err error) {
 	t.Log().Warn("timer handler returned an error", "timer", id, "err", err)
-	h.observers.failed(t.p, m.ID, fmt.Sprint(err), h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil) // fmt recovers if Error panics
+
+	if !t.unserved() {
+		h.observers.failed(t.p, m.ID, fmt.Sprint(err), h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil) // fmt recovers if Error panics
+	}
 
 	if h.TimerFailed != nil {
 		h.TimerFailed()

@@ -100,6 +100,8 @@ type Hooks struct {
 	// AdmitTurn returns why a turn must not run now, and may load the process; optional. A refused timer fires again.
 	// Unless it is nil, done is called when the outcome of the turn is encoded.
 	AdmitTurn func(x Process, need Need) (done func(), err error)
+	// AdmitHandler returns why a handler should run elsewhere, given when its caller stops waiting, or 0; optional.
+	AdmitHandler func(shard segue.ShardID, addr segue.Address, m *kind.Handler, req *handoff.Request, expires int64) error
 	// Arrived gets each process whose state was decoded to check it on arrival, and may pack it.
 	Arrived func(*image.Content)
 	// Created gets the state of a new process after its first handler; optional.

@@ -74,6 +74,8 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(err)
 	}
 
+	t.handler.NoteCallee(h)
+
 	r.sent = append(r.sent, handoff.Outgoing{
 		To:      to.String(),
 		Request: handoff.Request{Client: OnceID(to, rand.Text()), N: 1, Base: 1, Body: body},

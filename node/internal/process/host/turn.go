@@ -13,17 +13,19 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // A Turn is one execution of a handler. Package node documents its methods.
 type Turn struct {
-	h      *Host
-	p      *process
-	state  any             // pointer to the state, even one that this turn creates
-	effect *handoff.Effect // nil once the handler has returned
-	token  segue.Token
-	now    time.Time   // zero until it is asked for
-	extras *turnExtras // allocated on first use
+	h       *Host
+	p       *process
+	state   any             // pointer to the state, even one that this turn creates
+	effect  *handoff.Effect // nil once the handler has returned
+	token   segue.Token
+	handler *kind.Handler // nil on a copy
+	now     time.Time     // zero until it is asked for
+	extras  *turnExtras   // allocated on first use
 
 	reads    bool // the message is a query
 	ended    bool

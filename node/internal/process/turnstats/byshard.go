@@ -43,6 +43,10 @@ func (s *Stats) noteUnserved(shard segue.ShardID, addr segue.Address, message st
 		return
 	}
 
+	if s.Arrives != nil && s.Arrives(addr.Kind+"."+message) { // such refusals would excuse a new handler that fails
+		return
+	}
+
 	var counter *runCounter
 
 	if k := s.kinds[addr.Kind]; k != nil && k.Handlers[message] != nil {

@@ -23,6 +23,9 @@ type Host interface {
 
 // Stats holds the statistics of one node. It is safe for concurrent use.
 type Stats struct {
+	// Arrives reports whether a message that this release lacks belongs to the one that replaces it; optional.
+	Arrives func(message string) bool
+
 	host   Host
 	kinds  map[string]*kind.Kind
 	shards func() uint32 // returns the cluster's number of shards

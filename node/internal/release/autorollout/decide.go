@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
@@ -258,7 +259,9 @@ func (v *View) redeployed(attempt *ownership.Rollout) bool {
 func (v *View) follow(ro *ownership.Rollout) Decision {
 	t := v.Table
 	auto, automatic := rollout.AutomaticOf(ro)
-	stage := fmt.Sprintf("rollout %d is %s at %d%%", ro.Revision, ro.Phase, ro.Stages[ro.Stage])
+	order := notes.OrderOf(t, ro)
+	stage := fmt.Sprintf("rollout %d is %s at %s", ro.Revision, ro.Phase, order.Describe(ro.Stage))
+	auto.StageTime = order.Wait(ro.Stage, auto.StageTime)
 
 	switch {
 	case hosts(t, ro.From) == 0 && !contested(t, rollout.Target(ro)) && (v.Stored == "" || !rollout.Rejected(ro)):
@@ -289,7 +292,7 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 		return hold(Wait, "%s: %s", stage, why)
 	}
 
-	if ro.Stage+1 < len(ro.Stages) && int(ro.Stages[ro.Stage+1]) > capacity(hosts(t, ro.To), auto.Replicas) {
+	if ro.Stage+1 < len(ro.Stages) && demand(order.Stages[ro.Stage+1]) > capacity(hosts(t, ro.To), auto.Replicas) {
 		if away := placement.Eligible(t, func(m *ownership.Member) bool { return m.Release == ro.To && m.Suspended }); len(away) > 0 {
 			return hold(Wait, "%s: node %s is not responding", stage, t.Members[away[0]].Name)
 		}
@@ -299,6 +302,10 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 
 	return hold(NextStage, "%s", stage)
 }
+
+// demand returns the [capacity] that a stage needs. A new node may get twice its share of the clients, so that all of them can
+// leave the old release before its shards do.
+func demand(s notes.Stage) int { return int(max(s.Shards, s.Clients/2)) }
 
 // lacksData reports whether the last stage is next, and must wait for traffic or an operator.
 func (v *View) lacksData(ro *ownership.Rollout) bool {
@@ -318,7 +325,12 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 
 	// A stage that is not in the policy was added by [stages] to give one more new node its share of the shards.
 	// It ends as soon as the gates pass, without waiting for the stage time.
-	added := ro.Stage > 0 && !slices.Contains(v.Policy.Stages, ro.Stages[ro.Stage])
+	order := notes.OrderOf(v.Table, ro)
+	now, before := order.Stages[ro.Stage], order.Before(ro.Stage)
+	reaches := func(percent, from uint8) bool {
+		return percent > from && percent < 100 && slices.Contains(v.Policy.Stages, percent)
+	}
+	added := ro.Stage > 0 && !reaches(now.Shards, before.Shards) && !reaches(now.Clients, before.Clients)
 
 	switch {
 	case v.lacksData(ro):

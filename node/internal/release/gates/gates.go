@@ -178,13 +178,13 @@ func (ev *Evaluator) store(j rollout.Judgement, sum totals) {
 	r.series.add(sample{totals: sum, at: time.Now()})
 }
 
-// view returns the latest rollout, with revision 0 if there is none, and the members, oldest first.
+// view returns the latest rollout [asOrdered], with revision 0 if there is none, and the members, oldest first.
 func (ev *Evaluator) view() (ro ownership.Rollout, members []member) {
 	ev.Cluster.Table(func(t *ownership.Table) {
 		owners := map[segue.NodeID]bool{}
 
 		if n := len(t.Rollouts); n > 0 {
-			ro = t.Rollouts[n-1]
+			ro = asOrdered(t, &t.Rollouts[n-1])
 		}
 
 		if _, active := t.Active(); active {

@@ -27,6 +27,7 @@ type pairing struct {
 	unsupported bool // a member runs Segue 0.3.0 or earlier, which does not count runs by shard
 	coarse      bool // a member runs Segue 0.5.0, so all are asked to count as it does
 	stage       paired.Stage
+	delayed     bool // calls have waited for their shards since the last sample
 	waivers     paired.Waivers
 	declared    map[string][]Declaration // by release
 
@@ -85,6 +86,10 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 	}
 
 	p.seed(history)
+
+	if p.delayed {
+		increase[ro.To].ForgetDurations()
+	}
 
 	maps.DeleteFunc(p.last, func(inc segue.Incarnation, _ paired.Reading) bool {
 		return !slices.ContainsFunc(members, func(m member) bool { return m.Inc == inc })

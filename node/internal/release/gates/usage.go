@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 )
@@ -36,15 +35,13 @@ func (e *evaluation) sampleUsage(ro *ownership.Rollout, members []member, readin
 func stageOf(ro *ownership.Rollout) resources.Stage {
 	s := resources.Stage{ID: fmt.Sprint(ro.Updated), Last: ro.Bake == 0 && ro.Stage+2 >= len(ro.Stages)}
 
-	switch auto, automatic := rollout.AutomaticOf(ro); {
+	switch {
 	case ro.Phase == ownership.Baking:
 		s.Length, s.Last = time.Duration(ro.Bake)*time.Millisecond, true
 	case ro.Phase == ownership.Paused:
 		s.Length = -1
 	case ro.Phase != ownership.Gating:
 		s.Moving = true
-	case automatic:
-		s.Length = time.Duration(auto.StageTime) * time.Millisecond
 	default:
 		s.Length = time.Duration(ro.StageTime) * time.Millisecond
 	}

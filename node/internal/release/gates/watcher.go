@@ -36,6 +36,7 @@ type watched struct {
 	observation gate.Observation
 	evaluation  *evaluation
 	sampler     sampler
+	detours     detours
 	unfit       map[segue.Incarnation]bool // members that run Segue 0.5.0 or earlier, or that lack the credentials for a gate's URL
 	ended       bool
 	observedMS  int64 // time covered by the samples that this node took itself
@@ -240,6 +241,7 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	var sampling sync.WaitGroup
 
 	if p := c.evaluation.pairing; p != nil && ro.Phase <= ownership.Baking {
+		w.ev.Cluster.Table(func(t *ownership.Table) { p.delayed = c.detours.delay(t, ro) })
 		sampling.Go(func() { p.sample(ctx, ro, members, time.Since(c.updatedAt)) })
 	}
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/text/scrub"
+	"github.com/segue-cluster/segue/node/internal/core/ahead"
 )
 
 // An Action is what a hook does: call Func, post to URL, or both in that order.
@@ -44,7 +45,7 @@ func (a Action) run(ctx context.Context, call admin.HookCall, tokenFile string) 
 				done <- err
 			}()
 
-			err = a.Func(ctx, call)
+			err = a.Func(ahead.WithinHook(ctx), call)
 		}()
 
 		select {

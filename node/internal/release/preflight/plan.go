@@ -11,6 +11,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // A plan rehearses for sampleTime at each owner, in requests of sampleSlice each.
@@ -55,11 +57,7 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 
 	p.Warnings = append(p.Warnings, restartWarnings(p.Kinds)...)
 
-	for _, leg := range legs {
-		p.Stages = append(p.Stages, admin.PlannedStage{
-			Percent: int(leg.Percent), Shards: len(leg.Moves), Processes: counts.of(leg.Moves),
-		})
-	}
+	pf.planStages(ctx, &p, legs, counts, r.AcceptRestart)
 
 	p.Heavy, err = pf.oversizedProcesses(ctx, r.To)
 	if err != nil {
@@ -82,6 +80,36 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 	}
 
 	return p, nil
+}
+
+// planStages adds the stages of a rollout that waits between them, with their order.
+func (pf *Checker) planStages(ctx context.Context, p *admin.Plan, legs []rollout.Leg, counts census, restart []string) {
+	start := ownership.RolloutStart{From: p.From, To: p.To, StageTime: rollout.MaxStageTime}
+	moves := map[uint8][]ownership.Move{}
+
+	for _, leg := range legs {
+		start.Stages, moves[leg.Percent] = append(start.Stages, leg.Percent), leg.Moves
+	}
+
+	o, refusal := pf.Order.Plan(ctx, &start, false, restart)
+	if refusal != "" {
+		p.Ready, p.Refusals = false, append(p.Refusals, refusal)
+	}
+
+	p.Order = o.Order
+	if o.Order == nil {
+		for _, percent := range start.Stages {
+			o.Stages = append(o.Stages, notes.Stage{Shards: percent})
+		}
+	}
+
+	for _, s := range o.Stages {
+		p.Stages = append(p.Stages, admin.PlannedStage{
+			Percent: int(s.Shards), ClientPercent: int(s.Clients), Shards: len(moves[s.Shards]), Processes: counts.of(moves[s.Shards]),
+		})
+
+		delete(moves, s.Shards)
+	}
 }
 
 // plannedMoves summarizes moves by source and target.

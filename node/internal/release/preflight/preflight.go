@@ -27,6 +27,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
+	"github.com/segue-cluster/segue/node/internal/release/order"
 	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
 
@@ -63,6 +64,8 @@ type Config struct {
 // Checker checks, plans and rehearses rollouts.
 type Checker struct {
 	Config
+
+	Order *order.Planner
 
 	cleared    clearedShards
 	budget     replayBudget

@@ -151,14 +151,17 @@ func strandedInSample(sample *admin.Rehearsal) string {
 	return ""
 }
 
-// returns reports whether moving from an owner's release to this one is a rollback, judging by the rollout history
-// or the version numbers. Pending work of the newer release must not block a rollback.
+// returns reports whether moving from an owner's release to this one is a rollback. Pending work of the newer release must not
+// block that.
 func (c *Compatibility) returns(owner ownership.Member) (precedes bool) {
-	c.Cluster.Table(func(t *ownership.Table) {
-		precedes = slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool {
-			return ro.From == c.Name.Release && ro.To == owner.Release && ro.Undoes == 0
-		})
-	})
+	c.Cluster.Table(func(t *ownership.Table) { precedes = Returns(t, owner.Release, c.Name.Release) })
 
-	return precedes || knownOlder(c.Name.Release, owner.Release)
+	return precedes
+}
+
+// Returns reports whether moving between two releases is a rollback, judging by the rollout history or the version numbers.
+func Returns(t *ownership.Table, from, to string) bool {
+	return knownOlder(to, from) || slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool {
+		return ro.From == to && ro.To == from && ro.Undoes == 0
+	})
 }

@@ -2,6 +2,7 @@ package routestats
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -34,6 +35,7 @@ type exchange struct {
 	named    string // by [SetRoute]
 	length   int64  // the declared length of the body, or 0
 	cutOff   bool   // the connection has failed a write
+	excused  bool   // see [Excuse]
 	counted  bool
 	outcome  paired.Outcome // once counted
 }
@@ -44,6 +46,16 @@ func exchangeOf(r *http.Request) *exchange {
 	e, _ := r.Context().Value(exchangeKey{}).(*exchange)
 
 	return e
+}
+
+// Excuse leaves the request with a context uncounted, unless it panics. One of its calls has met an owner on another release.
+func Excuse(ctx context.Context) {
+	if e, _ := ctx.Value(exchangeKey{}).(*exchange); e != nil {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+
+		e.excused = true
+	}
 }
 
 // A passedBody is the body of a request that another node has passed to this one.
@@ -204,7 +216,7 @@ func (e *exchange) count() {
 	named.pattern = cmp.Or(e.named, named.pattern)
 
 	run := classify(&e.request, &e.response)
-	if !e.counted || run.Panicked || (e.outcome.Timed() && !run.Outcome.Timed()) {
+	if run.Panicked || (!e.excused && (!e.counted || (e.outcome.Timed() && !run.Outcome.Timed()))) {
 		e.stats.attribute(&e.request, &named, run)
 		e.stats.countCoarse(&e.request, &e.response, run)
 	}

@@ -67,6 +67,9 @@ func (rc *Receiver) Open(base, serving context.Context, server *http.Server, han
 	rc.serving = serving.Done()
 }
 
+// Opened reports whether [Receiver.Open] was called.
+func (rc *Receiver) Opened() bool { return rc.server != nil }
+
 // Drain waits until the senders have finished their requests and closed their links, or ctx is done.
 func (rc *Receiver) Drain(ctx context.Context) {
 	for rc.links.Load() > 0 && clock.Pause(ctx, drainEvery) {

@@ -5,9 +5,11 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 const (
@@ -151,10 +153,26 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 // aboutToShare reports whether the move that is under way gives clients to a rollout's target. The nodes learn of its end at
 // different times, and must have their links by then: the first page of the target may ask any of them for its assets.
 func aboutToShare(t *ownership.Table, ro *ownership.Rollout) bool {
+	if o := notes.OrderOf(t, ro); o.Order != nil {
+		return ro.Phase == ownership.Progressing && o.Stages[ro.Stage].Clients > 0
+	}
+
 	moved := *ro
 	moved.Ledger.Shards++
 
 	return ro.Phase == ownership.Progressing && rollout.ClientShare(t, &moved) > 0
+}
+
+// TooEarly reports whether a rollout keeps all clients from a release, while nodes of Segue 0.6.0 or earlier would pass it some.
+func TooEarly(t *ownership.Table, release string) bool {
+	ro, active := t.Active()
+	if !active || ro.To != release {
+		return false
+	}
+
+	o := notes.OrderOf(t, ro)
+
+	return o.Older && o.First() == admin.ShardsFirst && rollout.ClientShare(t, ro) == 0
 }
 
 // applies reports whether a rollout directs the traffic of a member. A rollout that has completed or rolled back still

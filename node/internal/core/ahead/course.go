@@ -1,0 +1,81 @@
+// Package ahead serves the calls between the releases of a rollout that the order of its shards and clients cannot prevent. It
+// moves shards ahead of their stage, holds back handlers whose callees are leaving, and counts the values that are dropped
+// nevertheless. See docs/design/features.md.
+package ahead
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+)
+
+// A course is the way that the shards of the latest rollout take. It is zero if there is none.
+type course struct {
+	revision segue.Revision
+	from, to string // swapped in a rollback
+	active   bool
+	ordered  bool // the clients follow the shards, or precede them
+	leaving  bool // shards move, or are about to
+	open     bool // a call may move its shard ahead of its stage
+	since    uint64
+}
+
+func courseOf(t *ownership.Table) course {
+	if len(t.Rollouts) == 0 {
+		return course{}
+	}
+
+	ro := &t.Rollouts[len(t.Rollouts)-1]
+	o := notes.OrderOf(t, ro)
+	c := course{revision: ro.Revision, from: ro.From, to: ro.To, active: !ro.Phase.Ended(), ordered: o.Order != nil, since: ro.Since}
+
+	if ro.Back() || ro.Phase == ownership.RolledBack {
+		c.from, c.to, c.leaving = ro.To, ro.From, c.active
+
+		return c
+	}
+
+	shards := o.Stages[ro.Stage].Shards
+	first := notes.FirstStage.Of(ro.Revision).Read(t).Value
+	canary := ro.Stage == 0 && first.Request == ro.Request && len(first.Canary) > 0
+	held := canary || o.Wait(ro.Stage, ro.StageTime) == ownership.StageHold
+	running := c.active && ro.Phase != ownership.Paused
+
+	c.open = running && shards > 0 && !held && (o.Adds || o.Removes) && !o.Older
+	c.leaving = c.open || (running && shards == 100)
+
+	return c
+}
+
+// A Prospect says whether a shard will come to the release that needs it.
+type Prospect uint8
+
+// The prospects.
+const (
+	Stays    Prospect = iota
+	Expected          // the release has yet to start its rollout
+	Wanted            // the shard moves once that is requested
+	Assigned          // it is on its way, or has just arrived
+	Moving            // its processes are being handed over
+)
+
+// prospect returns whether a shard, which the caller believes to be on owner, will come to a release.
+func (c *course) prospect(t *ownership.Table, release string, shard segue.ShardID, owner segue.NodeID) Prospect {
+	s := &t.Shards[shard]
+	of := func(id segue.NodeID) bool { return t.Members[id].Release == release }
+
+	switch {
+	case of(s.Owner) && s.Owner != owner:
+		return Assigned
+	case of(s.Owner), !c.active, c.to != release, s.Hold.Reason != "" && s.Hold.Index > c.since:
+		return Stays
+	case s.Session.Moves() && of(s.Session.To):
+		return Moving
+	case of(s.Assigned), c.leaving && !c.open:
+		return Assigned
+	case c.open:
+		return Wanted
+	}
+
+	return Stays
+}

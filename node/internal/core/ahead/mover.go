@@ -1,0 +1,182 @@
+package ahead
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/node/internal/core/contract"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/core/wake"
+)
+
+const noteTimeout = 5 * time.Second
+
+// A Mover follows the rollouts for one node.
+type Mover struct {
+	// Expects reports whether the node's release is about to start its own rollout; optional.
+	Expects func() bool
+
+	cluster   *cluster.Cluster
+	contracts *peer.Contracts
+	clock     func() int64
+	log       *slog.Logger
+	count     func(name string)
+
+	view   atomic.Pointer[view]
+	warned sync.Map // the names of the messages and replies whose dropped values were logged
+
+	wake   chan struct{}
+	mu     sync.Mutex // guards wanted
+	wanted map[segue.ShardID]segue.Revision
+}
+
+// A view is a course, with what it means for this node.
+type view struct {
+	course
+
+	// While shards leave this node's release, their destination lacks the parts in lost, and has those in gained.
+	lost, gained contract.Gap
+}
+
+// NewMover returns a mover. It calls count with the name of each message or reply that loses a value.
+func NewMover(c *cluster.Cluster, contracts *peer.Contracts, clock func() int64, log *slog.Logger, count func(name string)) *Mover {
+	m := &Mover{
+		cluster: c, contracts: contracts, clock: clock, log: log, count: count,
+		wake: make(chan struct{}, 1), wanted: map[segue.ShardID]segue.Revision{},
+	}
+	m.view.Store(&view{})
+
+	return m
+}
+
+// Follow keeps the view of the rollouts current, until ctx is done.
+func (m *Mover) Follow(ctx context.Context) {
+	for {
+		changed := m.cluster.Changed()
+		v, own := &view{}, m.contracts.Own
+
+		m.cluster.Table(func(t *ownership.Table) { v.course = courseOf(t) })
+
+		if v.active && v.from == own.Release {
+			if destination := m.contracts.OfRelease(v.to); destination != nil {
+				v.lost, v.gained = own.Beyond(destination), destination.Beyond(own)
+			}
+		}
+
+		m.view.Store(v)
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Need asks for a shard, which the caller believes to be on owner, to come to this node's release.
+func (m *Mover) Need(ctx context.Context, shard segue.ShardID, owner segue.NodeID) Prospect {
+	p, started := m.request(m.contracts.Own.Release, shard, owner)
+	if p == Stays && !started && ctx.Value(hookKey{}) == nil && m.Expects != nil && m.Expects() {
+		return Expected
+	}
+
+	return p
+}
+
+// request asks for a shard to go to a release. It also reports whether a rollout to that release has started.
+func (m *Mover) request(release string, shard segue.ShardID, owner segue.NodeID) (p Prospect, started bool) {
+	var c course
+
+	m.cluster.Table(func(t *ownership.Table) {
+		ro, active := t.Active()
+		c, started = courseOf(t), active && rollout.Target(ro) == release
+		p = c.prospect(t, release, shard, owner)
+	})
+
+	if p == Wanted {
+		m.mu.Lock()
+		m.wanted[shard] = c.revision
+		m.mu.Unlock()
+
+		wake.Signal(m.wake)
+	}
+
+	return p, started
+}
+
+// Run tells the leader which shards are wanted, until ctx is done. A failure needs no retry, since waiting calls ask again.
+func (m *Mover) Run(ctx context.Context) {
+	for {
+		select {
+		case <-m.wake:
+			if err := m.announce(ctx); err != nil {
+				m.log.DebugContext(ctx, "failed to request shards ahead of their stage", "err", err)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *Mover) announce(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	defer cancel()
+
+	m.mu.Lock()
+	wanted := m.wanted
+	m.wanted = map[segue.ShardID]segue.Revision{}
+	m.mu.Unlock()
+
+	if len(wanted) == 0 {
+		return nil
+	}
+
+	revision := slices.Max(slices.Collect(maps.Values(wanted)))
+	note := notes.Needed.Of(revision).Current(m.cluster)
+
+	if !note.Found {
+		m.log.InfoContext(ctx, "calls need the new release; moving their shards ahead of the stage", "rollout", revision)
+	}
+
+	_, err := note.Update(ctx, m.cluster, slices.AppendSeq(note.Value, maps.Keys(wanted)))
+
+	return err
+}
+
+type hookKey struct{}
+
+// WithinHook marks the context of a hook. Its calls do not wait for a rollout to start, because the rollout waits for them.
+func WithinHook(ctx context.Context) context.Context { return context.WithValue(ctx, hookKey{}, true) }
+
+// Drop decides whether an older owner may run a message without some of its values. It may not if the clients have left this
+// node's release, because no sound service depends on that. Otherwise the loss is counted.
+func (m *Mover) Drop(message string) error {
+	if v := m.view.Load(); v.ordered && v.from == m.contracts.Own.Release {
+		return fmt.Errorf("the owner's older release would ignore a field of %s: %w", message, segue.ErrNotYetServed)
+	}
+
+	m.Dropped(message)
+
+	return nil
+}
+
+// Dropped counts a message or reply that lacks values because of an older owner, and logs the first.
+func (m *Mover) Dropped(name string) {
+	m.count(name)
+
+	if _, again := m.warned.LoadOrStore(name, true); !again {
+		m.log.Warn("an owner on another release lacks fields of a message or reply, and runs the call without them", "name", name,
+			"next", "deploy with a rollout that no operator holds, or mark the message's fields with node.MustUnderstand")
+	}
+}

@@ -1,0 +1,57 @@
+package kind
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// usage records how a node's code uses one handler. Only the handlers of a [Set] have it.
+type usage struct {
+	called  atomic.Int64 // Unix seconds
+	callees atomic.Pointer[[]*Handler]
+}
+
+func newUsage() *usage {
+	u := &usage{}
+	u.callees.Store(new([]*Handler))
+
+	return u
+}
+
+// NoteCall records that this node has sent the message.
+func (h *Handler) NoteCall(now time.Time) {
+	if at := now.Unix(); h.usage != nil && h.usage.called.Load() != at { // a store in each call would be contended
+		h.usage.called.Store(at)
+	}
+}
+
+// CalledSince reports whether this node has sent the message in or after the second of t.
+func (h *Handler) CalledSince(t time.Time) bool { return h.usage.called.Load() >= max(t.Unix(), 1) }
+
+// NoteCallee records that the handler, which may be nil, has called or sent to another.
+func (h *Handler) NoteCallee(callee *Handler) {
+	for h != nil && h.usage != nil {
+		known := h.usage.callees.Load()
+		if slices.Contains(*known, callee) || h.usage.callees.CompareAndSwap(known, new(append(slices.Clip(*known), callee))) {
+			return
+		}
+	}
+}
+
+// Reaches reports whether the handler has called or sent to one that matches, directly or through others.
+func (h *Handler) Reaches(matches func(*Handler) bool) bool {
+	for seen, i := []*Handler{h}, 0; i < len(seen); i++ {
+		for _, callee := range *seen[i].usage.callees.Load() {
+			if matches(callee) {
+				return true
+			}
+
+			if !slices.Contains(seen, callee) {
+				seen = append(seen, callee)
+			}
+		}
+	}
+
+	return false
+}

@@ -1,0 +1,86 @@
+// Package order decides whether the shards or the clients of a rollout go first, and refuses a release for which neither is
+// safe. See docs/design/features.md.
+package order
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/core/contract"
+)
+
+// maxStages is the number of stages that a rollout can have, and that fit into its note.
+const maxStages = 100
+
+// Facts are the input of [Decide].
+type Facts struct {
+	From, To       string // releases
+	Added, Removed contract.Gap
+	// Called lists the handlers that the source release has called recently.
+	Called []string
+	Stages []uint8 // as requested
+
+	Passes  bool // the source release passes clients to the target
+	Older   bool // a member runs Segue 0.6.0 or earlier
+	Partial bool // the target has fewer nodes than it will get
+	Waits   bool // the rollout waits between stages
+	Canary  bool // the first stage is limited to chosen processes
+	Exempt  bool // the rollout must not be refused, for example because it is a rollback
+}
+
+// Decide returns the ordering of a rollout without its request ID, and why it must not start, or "".
+func Decide(f *Facts) (o notes.Ordering, refusal string) {
+	o = notes.Ordering{Adds: f.Added != nil, Removes: f.Removed != nil, Older: f.Older}
+
+	called := contract.Gap{} // the handlers that are removed although they are in use
+
+	for _, name := range f.Called {
+		if f.Removed[name] == contract.Whole {
+			called[name] = contract.Whole
+		}
+	}
+
+	// Stages of their own for the clients need a wait between them, and nodes that know the ordering.
+	staged := f.Waits && !f.Older && 2*len(f.Stages) <= maxStages
+
+	switch {
+	case o.Adds && len(called) > 0 && !f.Exempt:
+		return o, fmt.Sprintf("release %s adds %s, and removes %s, which is still called; keep what it removes for one more release "+
+			"(if it was renamed, declare node.RenamedFrom)", f.To, brief(f.Added), brief(called))
+	case !f.Passes:
+	case o.Adds && len(called) == 0:
+		o.Order = &admin.Order{First: admin.ShardsFirst, Reason: "release " + f.To + " adds " + brief(f.Added)}
+		o.Stages = shardsFirst(f.Stages, staged, f.Partial)
+	case !o.Removes, f.Canary, f.Older && len(f.Stages) > 1:
+	case f.Partial && (!staged || !slices.ContainsFunc(f.Called, f.Removed.Affects)): // not worth the load on the first new nodes
+	default:
+		o.Order = &admin.Order{First: admin.ClientsFirst, Reason: "release " + f.To + " removes " + brief(f.Removed)}
+		o.Stages = clientsFirst(f.Stages, staged)
+	}
+
+	if o.Order != nil {
+		o.Added = len(o.Stages) - len(f.Stages)
+	}
+
+	return o, ""
+}
+
+// brief names the first parts of a gap.
+func brief(g contract.Gap) string {
+	const most, longest = 2, 80
+
+	parts := g.Describe()
+	for i := range parts {
+		parts[i] = wire.Clip(parts[i], longest)
+	}
+
+	if len(parts) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(parts[:most], ", "), len(parts)-most)
+	}
+
+	return strings.Join(parts, " and ")
+}

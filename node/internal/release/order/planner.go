@@ -1,0 +1,158 @@
+package order
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/base/clustertime"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/node/internal/core/contract"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+)
+
+const (
+	// recently is how long a call shows that its handler is in use.
+	recently = 10 * time.Minute
+	// peerTimeout is short, because a node that does not respond must not delay the release that repairs it.
+	peerTimeout = 3 * time.Second
+)
+
+// A Planner gathers the [Facts] of rollouts.
+type Planner struct {
+	Cluster   *cluster.Cluster
+	Peers     *peer.Client
+	Contracts *peer.Contracts
+	Kinds     map[string]*kind.Kind
+	Now       func() clustertime.Instant
+	// Clients reports whether this node passes clients, and whether it takes them as the target of a rollout.
+	Clients func() (passes, takes bool)
+	// Exempt reports whether the rollout between two releases must not be refused.
+	Exempt func(from, to string) bool
+}
+
+// The bodies of [OpUse]. They are part of the wire format.
+type (
+	// UseRequest has no fields.
+	UseRequest struct{}
+	// UseResponse describes the callers of a node.
+	UseResponse struct {
+		Passes bool     `msgpack:"p"`
+		Takes  bool     `msgpack:"t"`
+		Called []string `msgpack:"c"` // handlers, as "kind.message"
+	}
+)
+
+// OpUse is answered by [Planner.ServeUse].
+const OpUse = peer.Op[UseRequest, UseResponse](peer.MethodUse)
+
+// ServeUse lists the handlers that this node has called recently. Calls before the end of the previous deployment may have
+// served the release that it replaced, and do not count.
+func (p *Planner) ServeUse(context.Context, *UseRequest) (*UseResponse, error) {
+	window := recently
+
+	p.Cluster.Table(func(t *ownership.Table) {
+		for i := range t.Rollouts {
+			if ro := &t.Rollouts[i]; ro.Phase == ownership.Completed {
+				window = min(window, time.Duration(p.Now().UnixMilli()-ro.Updated)*time.Millisecond)
+			}
+		}
+	})
+
+	a := &UseResponse{}
+	a.Passes, a.Takes = p.Clients()
+
+	for _, k := range p.Kinds {
+		for _, h := range k.Handlers {
+			if h.CalledSince(time.Now().Add(-window)) {
+				a.Called = append(a.Called, h.FullName)
+			}
+		}
+	}
+
+	return a, nil
+}
+
+// Plan returns the ordering of the rollout that a command would start, and why it must not start, or "". A restart ends the
+// processes of the given kinds, so their handlers are not compared.
+func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canary bool, restart []string) (notes.Ordering, string) {
+	old, next := p.Contracts.OfRelease(start.From), p.Contracts.OfRelease(start.To)
+	if old == nil || next == nil {
+		return notes.Ordering{}, ""
+	}
+
+	f := &Facts{
+		From: start.From, To: start.To, Added: without(next.Beyond(old), restart), Removed: without(old.Beyond(next), restart),
+		Stages: start.Stages, Waits: start.StageTime != 0, Canary: canary, Exempt: start.Undoes != 0 || p.Exempt(start.From, start.To),
+	}
+	if f.Added == nil && f.Removed == nil {
+		return notes.Ordering{}, ""
+	}
+
+	if auto, ok := rollout.AutomaticOf(&ownership.Rollout{Request: start.Request}); ok {
+		p.Cluster.Table(func(t *ownership.Table) {
+			f.Partial = len(placement.Eligible(t, placement.OfRelease(f.To))) < auto.Replicas
+		})
+	}
+
+	p.survey(ctx, f)
+
+	o, refusal := Decide(f)
+	o.Request = start.Request
+
+	return o, refusal
+}
+
+func without(g contract.Gap, kinds []string) contract.Gap {
+	maps.DeleteFunc(g, func(name string, _ contract.Lack) bool {
+		kindName, _, _ := strings.Cut(name, ".")
+
+		return slices.Contains(kinds, kindName)
+	})
+
+	if len(g) == 0 {
+		return nil
+	}
+
+	return g
+}
+
+// survey adds what the members report.
+func (p *Planner) survey(ctx context.Context, f *Facts) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	var members []ownership.Member
+
+	p.Cluster.Table(func(t *ownership.Table) { members = slices.Collect(maps.Values(t.Members)) })
+	members = slices.DeleteFunc(members, func(m ownership.Member) bool { return m.Fenced })
+
+	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (*UseResponse, error) {
+		return OpUse.Ask(ctx, p.Peers, m.Node, &UseRequest{})
+	})
+	f.Older = errors.Is(err, segue.ErrUnsupported)
+
+	passes, takes := false, false
+
+	for i, a := range answers {
+		switch release := members[i].Release; {
+		case a == nil: // it runs an older Segue, or is restarting; the other release then decides
+			passes, takes = passes || release == f.From, takes || (release == f.To && f.Older)
+		case release == f.From:
+			passes, f.Called = passes || a.Passes, append(f.Called, a.Called...)
+		case release == f.To:
+			takes = takes || a.Takes
+		}
+	}
+
+	f.Passes = passes && takes
+}

@@ -1,0 +1,50 @@
+package release
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/devmode"
+	"github.com/segue-cluster/segue/node/internal/core"
+	"github.com/segue-cluster/segue/node/internal/release/order"
+	"github.com/segue-cluster/segue/node/internal/release/preflight"
+	"github.com/segue-cluster/segue/node/internal/release/traffic"
+)
+
+// addOrder builds the components that keep the code of one release from calling what the other lacks.
+func (s *Subsystem) addOrder(cfg *Config, c *core.Subsystem) {
+	s.Order = &order.Planner{
+		Cluster: c.Cluster, Peers: c.Peers, Contracts: c.Contracts, Kinds: c.Kinds.Kinds, Now: c.Lifecycle.Time,
+		Clients: func() (passes, takes bool) { return s.Hijacked.Load() != nil, cfg.TakesTraffic && s.Passed.Opened() },
+		Exempt: func(from, to string) (returns bool) {
+			c.Cluster.Table(func(t *ownership.Table) { returns = preflight.Returns(t, from, to) })
+
+			return returns || c.Readiness.Allowed(to) || devmode.Current() != nil
+		},
+	}
+	s.Preflight.Order = s.Order
+
+	order.OpUse.Handle(c.Mux, s.Order.ServeUse)
+
+	if cfg.Policy != nil {
+		c.Ahead.Expects = func() bool {
+			var p ownership.Profile
+
+			c.Readiness.Describe(&p)
+
+			return c.Readiness.Err() != nil && p.Rejected == "" && p.Incompatible == "" && !c.Lifecycle.Draining.Load()
+		}
+	}
+}
+
+// awaitsShards returns an error while this node must decline the clients that older nodes would pass too early.
+func (s *Subsystem) awaitsShards() (err error) {
+	s.Order.Cluster.Table(func(t *ownership.Table) {
+		if traffic.TooEarly(t, s.Order.Contracts.Own.Release) {
+			err = fmt.Errorf("the rollout moves the shards first: %w", segue.ErrRetry)
+		}
+	})
+
+	return err
+}
