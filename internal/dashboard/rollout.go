@@ -146,7 +146,7 @@ func then(ro *admin.RolloutSummary, now time.Time) string {
 		case ro.Stage < len(ro.Stages) && ro.StageMS != 0:
 			return "waits " + phrase.StageTime(ro.StageMS)
 		case ro.Stage < len(ro.Stages):
-			return fmt.Sprintf("continues to %d%% automatically", ro.Stages[max(ro.Stage, 0)])
+			return fmt.Sprintf("continues to %s automatically", phrase.Stage(ro, max(ro.Stage, 0)))
 		case ro.BakeMS > 0:
 			return "then bakes for " + phrase.Bake(ro, now)
 		}
@@ -193,8 +193,8 @@ func steps(ro *admin.RolloutSummary) []step {
 
 	var list []step
 
-	for i, percent := range ro.Stages {
-		s := step{fmt.Sprintf("%d%%", percent), "ahead"}
+	for i := range ro.Stages {
+		s := step{phrase.Stage(ro, i), "ahead"}
 
 		switch {
 		case moved, i+1 < ro.Stage:

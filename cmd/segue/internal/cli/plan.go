@@ -124,10 +124,19 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 		s.Line(render.FirstLabel(i, "Warning"), "%s", render.Cell(text))
 	}
 
+	if p.Order != nil {
+		s.Line("Order", "%s", render.Cell(phrase.Order(p.Order)))
+	}
+
 	for i, stage := range p.Stages {
-		s.Line(render.FirstLabel(i, "Stages"), "%3d%%  %s, %s",
+		clients := ""
+		if p.Order != nil {
+			clients = fmt.Sprintf("; %d%% of the clients", stage.ClientPercent)
+		}
+
+		s.Line(render.FirstLabel(i, "Stages"), "%3d%%  %s, %s%s",
 			stage.Percent, phrase.Plural(uint64(max(stage.Shards, 0)), "shard", "shards"),
-			phrase.Plural(stage.Processes, "process", "processes"))
+			phrase.Plural(stage.Processes, "process", "processes"), clients)
 	}
 
 	if f := p.Forecast; f != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/text/input"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 func newRolloutStart(a *app) *cobra.Command {
@@ -182,8 +183,13 @@ func (a *app) begin(
 
 func startedText(ro admin.Rollout) string {
 	var stages []string
-	for _, s := range ro.Stages {
-		stages = append(stages, fmt.Sprintf("%d%%", s))
+	for i := range ro.Stages {
+		stages = append(stages, phrase.Stage(&ro.RolloutSummary, i))
+	}
+
+	separator := " "
+	if ro.Order != nil {
+		separator = "; "
 	}
 
 	undoes := ""
@@ -192,7 +198,7 @@ func startedText(ro admin.Rollout) string {
 	}
 
 	return fmt.Sprintf("rollout %d started: %s -> %s, stages %s%s\n", ro.Revision, render.Cell(ro.From), render.Cell(ro.To),
-		strings.Join(stages, " "), undoes)
+		strings.Join(stages, separator), undoes)
 }
 
 // outcomeOf returns the exit error for a rollout's phase, or nil if it has completed or is baking.

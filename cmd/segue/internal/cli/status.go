@@ -114,6 +114,6 @@ func stageWords(ro admin.RolloutSummary) string {
 		return fmt.Sprintf("%d/%d shards", ro.Share.At, ro.Share.Total)
 	}
 
-	return fmt.Sprintf("stage %d/%d (%d%%), %d/%d shards", ro.Stage, len(ro.Stages), ro.Stages[ro.Stage-1],
+	return fmt.Sprintf("stage %d/%d (%s), %d/%d shards", ro.Stage, len(ro.Stages), phrase.Stage(&ro, ro.Stage-1),
 		ro.Share.At, ro.Share.Total)
 }

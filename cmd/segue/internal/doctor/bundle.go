@@ -75,7 +75,9 @@ func (s *Survey) Bundle(ctx context.Context) Bundle {
 
 	if ro := s.status.Rollout; ro != nil && slices.Contains([]admin.Phase{admin.Progressing, admin.Paused, admin.Gating}, ro.Phase) {
 		fetch(ctx, s, "plan.json", func(ctx context.Context) (admin.Plan, error) {
-			return s.c.Plan(ctx, admin.PlanRequest{To: ro.To, Stages: ro.Stages})
+			rising := slices.DeleteFunc(slices.Compact(slices.Clone(ro.Stages)), func(percent int) bool { return percent == 0 })
+
+			return s.c.Plan(ctx, admin.PlanRequest{To: ro.To, Stages: rising})
 		})
 	}
 

@@ -55,6 +55,10 @@ func (p *Printer) RolloutText(ro admin.Rollout) string {
 
 	t.Line("Stages", "%s", stageRail(ro.RolloutSummary))
 
+	if ro.Order != nil {
+		t.Line("Order", "%s", Cell(phrase.Order(ro.Order)))
+	}
+
 	if ro.StageMS != 0 {
 		t.Line("Rests", "%s", phrase.StageTime(ro.StageMS))
 	}
@@ -82,7 +86,7 @@ func (p *Printer) RolloutText(ro admin.Rollout) string {
 func stageRail(ro admin.RolloutSummary) string {
 	var words []string
 
-	for i, percent := range ro.Stages {
+	for i := range ro.Stages {
 		mark := " "
 
 		switch {
@@ -92,7 +96,7 @@ func stageRail(ro admin.RolloutSummary) string {
 			mark = ">"
 		}
 
-		words = append(words, fmt.Sprintf("[%s] %d%%", mark, percent))
+		words = append(words, fmt.Sprintf("[%s] %s", mark, phrase.Stage(&ro, i)))
 	}
 
 	return strings.Join(words, "  ")
