@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 const (
@@ -314,7 +315,8 @@ func (s *sim) step(now int64) {
 
 	ro, _ = s.table.Rollout(ro.Revision)
 	after := rollout.ShareOf(s.table, ro.To)
-	limit := max((after.Total*int(ro.Stages[stage])+99)/100, share.At+share.Moving+share.Held)
+	limit := max((after.Total*int(notes.OrderOf(s.table, ro).Stages[stage].Shards)+99)/100, share.At+share.Moving+share.Held) +
+		len(notes.Needed.Of(ro.Revision).Read(s.table).Value)
 
 	if forward && after.At+after.Moving+after.Held > limit {
 		s.t.Fatalf("stage %d of %v took the share of %s from %+v to %+v, at most %d", stage, ro.Stages, ro.To, share, after, limit)
@@ -365,7 +367,9 @@ func (s *sim) checkAdvance(cmds []ownership.Command, share rollout.Share, swaps 
 
 		from := len(s.hosts(ro.From))
 		overspent := ro.Overspent()
-		reached := share.Moving == 0 && share.At+share.Held >= (share.Total*int(ro.Stages[a.FromStage])+99)/100
+		order := notes.OrderOf(s.table, ro)
+		settled := share.Moving == 0 || notes.Needed.Of(ro.Revision).Read(s.table).Found
+		reached := settled && share.At+share.Held >= (share.Total*int(order.Stages[a.FromStage].Shards)+99)/100
 
 		switch a.Phase {
 		case ownership.Completed, ownership.Baking:
@@ -383,7 +387,7 @@ func (s *sim) checkAdvance(cmds []ownership.Command, share rollout.Share, swaps 
 		case ownership.Failed:
 			ok = a.FromPhase == ownership.RollingBack && owned > 0 && assigned == 0 && a.Message != ""
 		case ownership.Progressing:
-			ok = (a.Stage == a.FromStage+1 && reached && (ro.StageTime == 0 || (a.FromPhase == ownership.Gating && a.At >= began+ro.StageTime))) ||
+			ok = (a.Stage == a.FromStage+1 && reached && (ro.StageTime == 0 || (a.FromPhase == ownership.Gating && a.At >= began+order.Wait(a.FromStage, ro.StageTime)))) ||
 				(a.Stage == a.FromStage && a.FromPhase == ownership.Gating && !reached) ||
 				(a.Stage == a.FromStage && a.FromPhase >= ownership.Baking && share.At+share.Moving+share.Held < share.Total)
 		case ownership.Pending, ownership.Preflight, ownership.Rehearsing, ownership.Aborting:
