@@ -84,7 +84,9 @@ func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (
 	n := q.needOf(offer)
 	if n != needsNothing {
 		switch p := rt.prospect(ctx, q, n); {
-		case p == ahead.Moving && q.passesThrough(offer, n):
+		// The owner forwards the request, or refuses it until its process has moved. The whole shard may take longer, or wait
+		// for the turn that makes this call. Segue 0.6.0 would run a request whose fields it lacks.
+		case p == ahead.Moving && (n == needsHandler || (q.Handler != nil && offer.Steps != nil)):
 			return q.Body, nil
 		case p != ahead.Stays:
 			return handoff.Body{}, fmt.Errorf("%s: %w", q.Addr, errAwaitsShard)
@@ -140,12 +142,6 @@ func unconvertible(err error) error {
 	}
 
 	return fmt.Errorf("convert the message for the owner's older release: %w: %w", segue.ErrNotYetServed, err)
-}
-
-// passesThrough reports whether a request can be sent to an owner that is handing its shard over. The owner then forwards it, or
-// refuses it until its process has moved. A nested call must not wait for the whole shard, which may be waiting for its caller.
-func (q *Request) passesThrough(owner *peer.Offer, n need) bool {
-	return n == needsHandler || (q.Callers != "" && q.Handler != nil && owner.Steps != nil)
 }
 
 // prospect asks for the shard of a request. The call has its full time once the rollout has started.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/contract"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
@@ -18,32 +17,36 @@ const lastChance = 500 * time.Millisecond
 // going. The request is empty for a timer, and expires is zero without a deadline.
 func (m *Mover) AdmitTurn(shard segue.ShardID, addr segue.Address, h *kind.Handler, req *handoff.Request, expires int64) error {
 	v := m.view.Load()
-	if !v.leaving || (expires != 0 && time.Duration(expires-m.clock()) < lastChance) {
+	if !v.leaving || v.destination == nil {
 		return nil
 	}
 
-	// A nested call is not held for its callees: its caller's turn may be what the move waits for.
-	waits := req.Callers == "" && v.lost != nil && h.Reaches(func(callee *kind.Handler) bool { return v.lost.Affects(callee.FullName) })
+	patient := expires == 0 || time.Duration(expires-m.clock()) >= lastChance
 
-	if req.Callers != "" && v.gained != nil {
-		waits = (v.gained[h.FullName] != contract.Nothing && newer(req.Body.Version, h.Message)) ||
-			(v.gained[contract.Reply(h.FullName)] != contract.Nothing && newer(req.Want, h.Reply))
-	}
+	// Until shards move, nested calls run, so that the turns which are under way can end.
+	losesCallee := patient && (req.Callers == "" || v.begun) && v.lost != nil &&
+		h.Reaches(func(callee *kind.Handler) bool { return v.lost.Affects(callee.FullName) })
+	early := v.awaits(h.FullName, req.Body.Version) || (patient && v.awaits(contract.Reply(h.FullName), req.Want))
 
-	if !waits {
+	if !losesCallee && !early {
 		return nil
 	}
 
 	route, quarantined := m.cluster.Route(shard, addr)
-	if p, _ := m.request(v.to, shard, route.Owner); p == Stays || quarantined {
+	c, p := m.prospect(v.to, shard, route.Owner)
+
+	if quarantined || p == Stays || (!losesCallee && p != Moving) {
 		return nil
 	}
+
+	m.request(&c, p, shard)
 
 	return fmt.Errorf("%s waits for its shard to move to release %s: %w", h.FullName, v.to, segue.ErrRetry)
 }
 
-func newer(version uint32, own *codec.Schema) bool {
-	return version > 0 && (own == nil || version > uint32(own.Head()))
+// awaits reports whether a message or reply has the destination's version, whose fields this release lacks.
+func (v *view) awaits(name string, version uint32) bool {
+	return v.gained[name] == contract.Fields && version == uint32(v.destination.Heads[name])
 }
 
 // Arrives reports whether this node's release is being replaced by one that has a message which it lacks.

@@ -4,6 +4,8 @@
 package ahead
 
 import (
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
@@ -16,6 +18,7 @@ type course struct {
 	active   bool
 	ordered  bool // the clients follow the shards, or precede them
 	leaving  bool // shards move, or are about to
+	begun    bool // the first of them have been assigned
 	open     bool // a call may move its shard ahead of its stage
 	since    uint64
 }
@@ -31,9 +34,12 @@ func courseOf(t *ownership.Table) course {
 
 	if ro.Back() || ro.Phase == ownership.RolledBack {
 		c.from, c.to, c.leaving = ro.To, ro.From, c.active
+		c.begun = assignsTo(t, c.to)
 
 		return c
 	}
+
+	c.begun = ro.Ledger.Shards > 0 || assignsTo(t, c.to)
 
 	shards := o.Stages[ro.Stage].Shards
 	first := notes.FirstStage.Of(ro.Revision).Read(t).Value
@@ -45,6 +51,10 @@ func courseOf(t *ownership.Table) course {
 	c.leaving = c.open || (running && shards == 100)
 
 	return c
+}
+
+func assignsTo(t *ownership.Table, release string) bool {
+	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Rollout != 0 && t.Members[s.Assigned].Release == release })
 }
 
 // A Prospect says whether a shard will come to the release that needs it.

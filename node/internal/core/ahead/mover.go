@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/contract"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
@@ -46,6 +45,7 @@ type view struct {
 	course
 
 	// While shards leave this node's release, their destination lacks the parts in lost, and has those in gained.
+	destination  *contract.Contract
 	lost, gained contract.Gap
 }
 
@@ -69,9 +69,11 @@ func (m *Mover) Follow(ctx context.Context) {
 		m.cluster.Table(func(t *ownership.Table) { v.course = courseOf(t) })
 
 		if v.active && v.from == own.Release {
-			if destination := m.contracts.OfRelease(v.to); destination != nil {
-				v.lost, v.gained = own.Beyond(destination), destination.Beyond(own)
-			}
+			v.destination = m.contracts.OfRelease(v.to)
+		}
+
+		if v.destination != nil {
+			v.lost, v.gained = own.Beyond(v.destination), v.destination.Beyond(own)
 		}
 
 		m.view.Store(v)
@@ -86,33 +88,41 @@ func (m *Mover) Follow(ctx context.Context) {
 
 // Need asks for a shard, which the caller believes to be on owner, to come to this node's release.
 func (m *Mover) Need(ctx context.Context, shard segue.ShardID, owner segue.NodeID) Prospect {
-	p, started := m.request(m.contracts.Own.Release, shard, owner)
+	release := m.contracts.Own.Release
+
+	c, p := m.prospect(release, shard, owner)
+	started := c.active && (c.to == release || c.from == release)
+
 	if p == Stays && !started && ctx.Value(hookKey{}) == nil && m.Expects != nil && m.Expects() {
 		return Expected
 	}
 
+	m.request(&c, p, shard)
+
 	return p
 }
 
-// request asks for a shard to go to a release. It also reports whether a rollout to that release has started.
-func (m *Mover) request(release string, shard segue.ShardID, owner segue.NodeID) (p Prospect, started bool) {
-	var c course
-
+// prospect reads the table, which may be newer than the view.
+func (m *Mover) prospect(release string, shard segue.ShardID, owner segue.NodeID) (c course, p Prospect) {
 	m.cluster.Table(func(t *ownership.Table) {
-		ro, active := t.Active()
-		c, started = courseOf(t), active && rollout.Target(ro) == release
+		c = courseOf(t)
 		p = c.prospect(t, release, shard, owner)
 	})
 
-	if p == Wanted {
-		m.mu.Lock()
-		m.wanted[shard] = c.revision
-		m.mu.Unlock()
+	return c, p
+}
 
-		wake.Signal(m.wake)
+// request asks for a shard, if its prospect requires that.
+func (m *Mover) request(c *course, p Prospect, shard segue.ShardID) {
+	if p != Wanted {
+		return
 	}
 
-	return p, started
+	m.mu.Lock()
+	m.wanted[shard] = c.revision
+	m.mu.Unlock()
+
+	wake.Signal(m.wake)
 }
 
 // Run tells the leader which shards are wanted, until ctx is done. A failure needs no retry, since waiting calls ask again.

@@ -8,8 +8,8 @@ import (
 
 // usage records how a node's code uses one handler. Only the handlers of a [Set] have it.
 type usage struct {
-	called  atomic.Int64 // Unix seconds
-	callees atomic.Pointer[[]*Handler]
+	first, last atomic.Int64 // calls, in Unix seconds
+	callees     atomic.Pointer[[]*Handler]
 }
 
 func newUsage() *usage {
@@ -21,13 +21,21 @@ func newUsage() *usage {
 
 // NoteCall records that this node has sent the message.
 func (h *Handler) NoteCall(now time.Time) {
-	if at := now.Unix(); h.usage != nil && h.usage.called.Load() != at { // a store in each call would be contended
-		h.usage.called.Store(at)
+	if at := now.Unix(); h.usage != nil && h.usage.last.Load() != at { // a store in each call would be contended
+		h.usage.first.CompareAndSwap(0, at)
+		h.usage.last.Store(at)
 	}
 }
 
-// CalledSince reports whether this node has sent the message in or after the second of t.
-func (h *Handler) CalledSince(t time.Time) bool { return h.usage.called.Load() >= max(t.Unix(), 1) }
+// InUse reports whether this node has sent the message in or after the second of since. A single burst, as of a task at the node's
+// start, does not count.
+func (h *Handler) InUse(since time.Time) bool {
+	const burst = 2 // seconds
+
+	last := h.usage.last.Load()
+
+	return last >= since.Unix() && last-h.usage.first.Load() >= burst
+}
 
 // NoteCallee records that the handler, which may be nil, has called or sent to another.
 func (h *Handler) NoteCallee(callee *Handler) {

@@ -73,7 +73,7 @@ func (p *Planner) ServeUse(context.Context, *UseRequest) (*UseResponse, error) {
 
 	for _, k := range p.Kinds {
 		for _, h := range k.Handlers {
-			if h.CalledSince(time.Now().Add(-window)) {
+			if h.InUse(time.Now().Add(-window)) {
 				a.Called = append(a.Called, h.FullName)
 			}
 		}
