@@ -27,7 +27,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 	mux.HandleFunc("POST /pages/{name}", func(w http.ResponseWriter, r *http.Request) {
 		v, err := addVisit.Call(r.Context(), n, r.PathValue("name"), visit{1}) // routed to the owner
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			n.WriteError(w, r, err)
 			return
 		}
 		fmt.Fprintln(w, v.Count)

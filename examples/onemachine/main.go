@@ -36,7 +36,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 
 		v, err := addVisit.Call(r.Context(), n, r.PathValue("name"), visit{1}) // routed to the owner
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			n.WriteError(w, r, err)
 
 			return
 		}

@@ -140,5 +140,5 @@ func (a *adminHandler) fail(w http.ResponseWriter, r *http.Request, err error) {
 		a.o.Logger.ErrorContext(r.Context(), "admin request failed", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
 
-	writeProblem(w, p)
+	WriteProblem(w, p)
 }

@@ -224,7 +224,7 @@ func (g *gateway) timeout(r *http.Request) (time.Duration, error) {
 }
 
 func (g *gateway) fail(w http.ResponseWriter, r *http.Request, err error) {
-	writeProblem(w, g.problemOf(r, err))
+	WriteProblem(w, g.problemOf(r, err))
 }
 
 // problemOf converts an error for a client.

@@ -43,12 +43,12 @@ func (m methods) refuse(w http.ResponseWriter, r *http.Request) {
 
 	slices.Sort(allowed)
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
-	writeProblem(w, ProblemOf(problem(apiwire.CodeMethod, "method %s is not allowed for %s", r.Method, r.URL.Path)))
+	WriteProblem(w, ProblemOf(problem(apiwire.CodeMethod, "method %s is not allowed for %s", r.Method, r.URL.Path)))
 }
 
 // noPath answers for everything that has no handler.
 func noPath(w http.ResponseWriter, r *http.Request) {
-	writeProblem(w, ProblemOf(problem(apiwire.CodeNoPath, "unknown path %s", r.URL.Path)))
+	WriteProblem(w, ProblemOf(problem(apiwire.CodeNoPath, "unknown path %s", r.URL.Path)))
 }
 
 // A Guard is the outermost handler of a listener. It authenticates requests and limits their concurrency.
@@ -139,7 +139,7 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		}
 	}
 
-	writeProblem(w, p)
+	WriteProblem(w, p)
 }
 
 // authenticate checks the token of a request. It returns the restrictions of a [LimitedToken], or nil for full

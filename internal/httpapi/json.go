@@ -37,7 +37,7 @@ func writeJSON(w http.ResponseWriter, r *http.Request, status int, v any) {
 	enc.SetEscapeHTML(false)
 
 	if err := enc.Encode(v); err != nil {
-		writeProblem(w, newProblem(segue.ErrInternal.Code(), "failed to encode the response: "+err.Error()))
+		WriteProblem(w, newProblem(segue.ErrInternal.Code(), "failed to encode the response: "+err.Error()))
 
 		return
 	}
@@ -45,7 +45,7 @@ func writeJSON(w http.ResponseWriter, r *http.Request, status int, v any) {
 	memory := membudget.Of(r.Context())
 	if r.Method == http.MethodGet {
 		if err := memory.AdmitReply(buf.Len()); err != nil {
-			writeProblem(w, ProblemOf(err))
+			WriteProblem(w, ProblemOf(err))
 
 			return
 		}
@@ -55,7 +55,8 @@ func writeJSON(w http.ResponseWriter, r *http.Request, status int, v any) {
 	writeBytes(w, status, "application/json", buf.Bytes())
 }
 
-func writeProblem(w http.ResponseWriter, p admin.Problem) {
+// WriteProblem sends an error response.
+func WriteProblem(w http.ResponseWriter, p admin.Problem) {
 	if p.RetryAfter > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(p.RetryAfter))
 	}

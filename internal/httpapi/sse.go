@@ -191,7 +191,7 @@ func (s *sseConns) each(visit func(*sseConn, *http.ResponseController)) {
 func (g *gateway) refuseStream(w http.ResponseWriter, r *http.Request, err error) {
 	p := g.problemOf(r, err)
 	if p.RetryAfter == 0 || r.Header.Get("Cache-Control") != "no-cache" {
-		writeProblem(w, p)
+		WriteProblem(w, p)
 
 		return
 	}

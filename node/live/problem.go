@@ -8,8 +8,8 @@ import (
 	"runtime/debug"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/node/internal/calls/gateway"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
@@ -53,18 +53,18 @@ func unsupported(err error) *pageError {
 	return e
 }
 
-// redact keeps the text only of a declared error. Others may quote a state, a panic or the names of nodes.
+// redact converts an error for a page; see [gateway.Redact].
 func redact(err error) *pageError {
 	if e, ok := errors.AsType[*pageError](err); ok {
 		return e
 	}
 
-	p := httpapi.ProblemOf(err)
+	p := gateway.Redact(err)
 	if p.Application {
 		return &pageError{Code: p.Code, Message: p.Detail, Data: p.Data, Ran: true}
 	}
 
-	e := &pageError{Code: p.Code, Message: p.Title, Ran: p.Applied || errors.Is(err, segue.ErrHandler)}
+	e := &pageError{Code: p.Code, Message: p.Detail, Ran: p.Applied || errors.Is(err, segue.ErrHandler)}
 	if e.Ran {
 		e.Elsewhere = errors.Is(err, segue.ErrNotYetServed) // the cached reply has a newer version
 

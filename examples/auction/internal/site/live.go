@@ -37,7 +37,7 @@ func authorize(r *http.Request, a live.Access) (account string, err error) {
 // page opens the sale, and logs a new visitor in as a guest.
 func (s *site[S]) page(w http.ResponseWriter, r *http.Request) {
 	if err := s.open(r.Context()); err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		s.node.WriteError(w, r, err)
 
 		return
 	}

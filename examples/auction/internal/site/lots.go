@@ -25,7 +25,7 @@ func (s *site[S]) lots(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		s.node.WriteError(w, r, err)
 
 		return
 	}
