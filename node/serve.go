@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -26,6 +27,8 @@ type listeners struct {
 
 	// The authenticating handlers of the gateway and the admin API; nil if not configured or not served yet.
 	calls, operators *httpapi.Guard
+
+	splitter *traffic.Splitter // nil unless the node runs under Serve
 }
 
 // listen binds the HTTP ports.
@@ -87,15 +90,17 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 	}
 
 	if n.http.gateway != nil {
+		port := &traffic.Gateway{TLS: n.tlsOf(n.http.gateway), Decodes: n.calls.Gateway.Decodes}
 		n.http.calls = httpapi.Gateway(n.calls.Gateway, httpapi.Options{
-			RemoteOwner: n.calls.Gateway.RemoteOwner,
-			Token:       n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
+			RemoteOwner: n.calls.Gateway.RemoteOwner, Detour: n.splitGateway(port),
+			Token: n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.calls.Gateway.Methods(),
 			Limited: n.cfg.limitedGatewayTokens(), Streams: n.calls.Gateway, StreamTypes: n.calls.Gateway.Streams(),
 			Memory:        n.core.Memory.Requests,
 			AdmitFollower: n.core.Memory.AdmitFollower, CountFollowers: n.core.Metrics.CountFollowers("gateway"),
 		})
-		all[n.http.gateway] = n.withClientTrace(n.http.calls)
+		port.Handler = n.withClientTrace(n.http.calls)
+		all[n.http.gateway] = port.Handler
 
 		// Under "segue dev", a web page in the developer's browser could reach the gateway by DNS rebinding.
 		if devmode.Current() != nil {
@@ -116,9 +121,18 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 	return all
 }
 
+// tlsOf returns the TLS configuration of an HTTP port, or nil.
+func (n *Node) tlsOf(ln net.Listener) *tls.Config {
+	if _, unix := ln.Addr().(*net.UnixAddr); unix || ln == n.http.ops {
+		return nil
+	}
+
+	return n.cfg.TLS
+}
+
 // serveHTTP answers on one HTTP port until ctx is done.
 func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
-	c := httpapi.ServeConfig{Handler: h, Leaving: n.leaving, Logger: n.log}
+	c := httpapi.ServeConfig{Handler: h, TLS: n.tlsOf(ln), Leaving: n.leaving, Logger: n.log}
 	if ln == n.http.gateway { // the connection limit does not apply to probes and operators
 		c.Lobby = n.connLimiter
 		c.HTTP2 = true
@@ -126,10 +140,6 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 
 	if ln != n.http.ops {
 		c.Unavailable = n.operate.Drainer.Unavailable
-	}
-
-	if _, unix := ln.Addr().(*net.UnixAddr); !unix && ln != n.http.ops {
-		c.TLS = n.cfg.TLS
 	}
 
 	if err := httpapi.Serve(ctx, ln, c); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
@@ -41,6 +42,7 @@ func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net
 	splitter := traffic.NewSplitter(serving, server, counted, hijacked, cfg)
 
 	server.Handler = splitter
+	n.http.splitter = splitter
 	n.release.Routes.IsProbe = splitter.AboutNode
 	n.release.Passed.LocalPaths = cfg.LocalPaths
 	n.release.Passed.AssetPaths = cfg.AssetPaths
@@ -67,6 +69,18 @@ func (n *Node) receiveTraffic(serving context.Context, server *http.Server, hand
 	}
 
 	n.release.Passed.Open(base, serving, server, handler)
+}
+
+// splitGateway lets the gateway take passed requests, and returns its own way to other releases. That is nil without [Node.Serve].
+func (n *Node) splitGateway(port *traffic.Gateway) func(*http.Request, httpapi.Need) httpapi.Pass {
+	if n.http.splitter == nil {
+		return nil
+	}
+
+	port.Surface = n.calls.Gateway.Surface()
+	n.release.Passed.Gateway = port
+
+	return func(r *http.Request, need httpapi.Need) httpapi.Pass { return n.http.splitter.Detour(port, r, need) }
 }
 
 func defaultLocalPaths() []string {

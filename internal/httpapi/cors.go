@@ -62,7 +62,7 @@ func (c cors) allows(r *http.Request) bool {
 func (c cors) handle(w http.ResponseWriter, r *http.Request) bool {
 	h := w.Header()
 	if len(c) > 0 {
-		h.Add("Vary", "Origin")
+		h.Set("Vary", "Origin")
 	}
 
 	if !c.allows(r) {

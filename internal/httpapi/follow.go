@@ -48,6 +48,10 @@ type FollowRequest struct {
 	Operator bool // set by the admin API: allows streams that the gateway does not expose, and hides masked fields
 }
 
+func (r *FollowRequest) need() *Need {
+	return &Need{Kind: r.Process.Kind, Handler: r.Query, Body: r.Message, Form: r.Form, Query: r.Query != "", Follow: r}
+}
+
 // follow serves a stream to a client.
 func (g *gateway) follow(w http.ResponseWriter, r *http.Request) {
 	req, err := g.followRequest(r)
@@ -55,7 +59,7 @@ func (g *gateway) follow(w http.ResponseWriter, r *http.Request) {
 		err = permitKind(r.Context(), req.Process.Kind)
 	}
 
-	if err == nil {
+	if err == nil && !g.passStream(w, r, req.need()) {
 		err = g.conns.follow(w, r, g.o.Streams, req, func(err error) admin.Problem { return g.problemOf(r, err) })
 	}
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -86,6 +87,7 @@ func (g *gateway) call(w http.ResponseWriter, r *http.Request) {
 	}
 
 	switch {
+	case errors.Is(err, errPassed):
 	case err != nil:
 		g.fail(w, r, err)
 	case len(res.Body) == 0:
@@ -119,7 +121,7 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request, memory *membudget.
 	if err := g.share.enter(to); err != nil {
 		return Result{}, err
 	}
-	defer func() { g.share.leave(to, err == nil) }()
+	defer func() { g.share.leave(to, err == nil || errors.Is(err, errPassed)) }()
 
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
@@ -133,6 +135,12 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request, memory *membudget.
 		body = nil
 	} else if err := checkJSON(body); err != nil {
 		return Result{}, err
+	}
+
+	if pass := g.detour(r, &Need{Kind: to.Kind, Handler: message, Body: body, Form: form}); pass != nil {
+		if err := passCall(w, r, pass, body); err != nil {
+			return Result{}, err
+		}
 	}
 
 	return g.c.Call(membudget.With(ctx, memory), to, message, body, id, form)

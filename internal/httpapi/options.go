@@ -67,6 +67,9 @@ type Options struct {
 	// to keep calls to an unresponsive node from taking all slots. Optional.
 	RemoteOwner func(segue.Address) segue.NodeID
 
+	// Detour returns the way to another release that should serve an authenticated request to [Gateway], or nil. Optional.
+	Detour func(r *http.Request, need Need) Pass
+
 	// Memory is the memory budget that all requests in flight share. If it is nil, only the size of each request
 	// is limited.
 	Memory *membudget.Pool

@@ -1,12 +1,11 @@
 package httpapi
 
 import (
-	"context"
-	"iter"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
@@ -15,6 +14,17 @@ const MaxWatchers = 1 << 14
 
 // watch streams the reply of a query as server-sent events, once for each change.
 func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
+	to, need, err := g.watchRequest(r)
+	if err != nil {
+		g.refuseStream(w, r, err)
+
+		return
+	}
+
+	if g.passStream(w, r, need) {
+		return
+	}
+
 	ctx, c, err := g.conns.open(w, r)
 	if err != nil {
 		g.refuseStream(w, r, err)
@@ -23,7 +33,7 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 	}
 	defer g.conns.release(c)
 
-	answers, err := g.answers(ctx, r)
+	answers, err := g.c.Watch(ctx, to, need.Handler, need.Body, need.Form)
 	if err != nil {
 		g.refuseStream(w, r, err)
 
@@ -45,28 +55,25 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// answers subscribes to the query of a request.
-func (g *gateway) answers(ctx context.Context, r *http.Request) (iter.Seq2[[]byte, error], error) {
+// watchRequest returns the process and the query that a request watches.
+func (g *gateway) watchRequest(r *http.Request) (segue.Address, *Need, error) {
 	to, message, err := ParseCallPath(r.URL.EscapedPath())
 
 	switch {
 	case err != nil:
-		return nil, err
+		return to, nil, err
 	case r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), apiwire.TypeSSE):
-		return nil, badRequest("GET watches a query and requires the header Accept: %s; use POST to call", apiwire.TypeSSE)
+		return to, nil, badRequest("GET watches a query and requires the header Accept: %s; use POST to call", apiwire.TypeSSE)
 	}
 
 	form, err := formOf(r, paramMessage)
 	if err != nil {
-		return nil, err
+		return to, nil, err
 	}
 
 	body, err := g.messageOf(r.URL.Query())
-	if err != nil {
-		return nil, err
-	}
 
-	return g.c.Watch(ctx, to, message, body, form)
+	return to, &Need{Kind: to.Kind, Handler: message, Body: body, Form: form, Query: true}, err
 }
 
 // messageOf returns the message in the parameters, or nil.

@@ -46,16 +46,25 @@ func trackAdmissions(server *http.Server) {
 	}
 }
 
+// ports describes the port at which a request has arrived, and its counterpart on a peer.
+type ports struct {
+	own     *tls.Config
+	other   link.Security
+	gateway bool
+}
+
 // admit returns the TLS state that a request would have on a peer's server, or why it must not be passed there.
-func (s *Splitter) admit(w http.ResponseWriter, r *http.Request, l *outbound) (*tls.ConnectionState, error) {
-	switch wanted := l.terms.Security; {
-	case wanted == link.Unstated && s.tls != nil:
+func (s *Splitter) admit(w http.ResponseWriter, r *http.Request, l *outbound, between ports) (*tls.ConnectionState, error) {
+	switch wanted := between.other; {
+	case wanted == link.Unstated && between.own != nil:
 		return nil, errUnstated
 	case r.TLS == nil && wanted >= link.Encrypted:
 		return nil, errPlaintext
 	case r.TLS == nil:
+	case wanted >= link.Authenticated && between.gateway:
+		return askToAdmit(r, l, between)
 	case wanted >= link.Authenticated:
-		return s.admitOnce(w, r, l)
+		return s.admitOnce(w, r, l, between)
 	case len(r.TLS.PeerCertificates) > 0:
 		return nil, errOtherRequest
 	}
@@ -64,7 +73,7 @@ func (s *Splitter) admit(w http.ResponseWriter, r *http.Request, l *outbound) (*
 }
 
 // admitOnce asks a peer for its verdict on a request's connection, unless that is known.
-func (s *Splitter) admitOnce(w http.ResponseWriter, r *http.Request, l *outbound) (*tls.ConnectionState, error) {
+func (s *Splitter) admitOnce(w http.ResponseWriter, r *http.Request, l *outbound, between ports) (*tls.ConnectionState, error) {
 	known, ok := r.Context().Value(admissionsKey{}).(*admissions)
 	if !ok { // a custom TLSNextProto may drop the connection's context
 		known = &admissions{}
@@ -79,7 +88,7 @@ func (s *Splitter) admitOnce(w http.ResponseWriter, r *http.Request, l *outbound
 	}
 
 	s.postponeTimeouts(w, r, admitTimeout)
-	a.state, a.err = s.askToAdmit(r, l)
+	a.state, a.err = askToAdmit(r, l, between)
 	s.postponeTimeouts(w, r, 0)
 
 	known.mu.Lock()
@@ -96,7 +105,7 @@ func (s *Splitter) admitOnce(w http.ResponseWriter, r *http.Request, l *outbound
 	return a.state, a.err
 }
 
-func (s *Splitter) askToAdmit(r *http.Request, l *outbound) (_ *tls.ConnectionState, err error) {
+func askToAdmit(r *http.Request, l *outbound, between ports) (_ *tls.ConnectionState, err error) {
 	defer refuseOnPanic(&err)
 
 	peer, ok := l.sender.(*link.Sender)
@@ -104,10 +113,10 @@ func (s *Splitter) askToAdmit(r *http.Request, l *outbound) (_ *tls.ConnectionSt
 		return nil, errUnstated
 	}
 
-	h := &link.Handshake{State: *link.TLSStateOf(r.TLS), Remote: r.RemoteAddr, Local: link.LocalAddrOf(r)}
+	h := &link.Handshake{State: *link.TLSStateOf(r.TLS), Remote: r.RemoteAddr, Local: link.LocalAddrOf(r), Gateway: between.gateway}
 
 	if len(r.TLS.PeerCertificates) == 0 {
-		own, err := configFor(context.WithoutCancel(r.Context()), s.tls, h)
+		own, err := configFor(context.WithoutCancel(r.Context()), between.own, h)
 		if err != nil {
 			return nil, err
 		}

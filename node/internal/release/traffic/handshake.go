@@ -44,7 +44,12 @@ func (in *inbound) Admit(ctx context.Context, h *link.Handshake) (_ *link.TLSSta
 	stop := context.AfterFunc(ctx, cancel)
 	defer stop()
 
-	c, err := configFor(base, in.tls, h) //nolint:contextcheck // see above
+	c := in.tls
+	if h.Gateway {
+		c = in.Gateway.TLS
+	}
+
+	c, err = configFor(base, c, h) //nolint:contextcheck // see above
 	if err != nil {
 		return nil, err
 	}

@@ -48,6 +48,8 @@ type Receiver struct {
 	AssetPaths []string
 	// Budget is the memory for uploads that handlers have not read yet.
 	Budget mux.Budget
+	// Gateway is nil if the node has none.
+	Gateway *Gateway
 
 	server  *http.Server
 	tls     *tls.Config // the server's, which changes its own when it starts
@@ -143,6 +145,12 @@ func (in *inbound) Server() *http.Server { return in.server }
 
 // ServeHTTP implements [link.Host]. It screens the requests of a sender that does not.
 func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if link.ForGateway(r) {
+		in.Gateway.serve(w, r)
+
+		return
+	}
+
 	if r.TLS != nil && securityOf(in.tls) != link.Authenticated {
 		r.TLS.PeerCertificates, r.TLS.VerifiedChains = nil, nil // this server would not have asked for them
 	}
@@ -182,7 +190,7 @@ func (in *inbound) Accept(ctx context.Context, offer link.Offer, accepted func(l
 	in.screened.Store(offer.Screens)
 	accepted(link.Terms{
 		LocalPaths: in.LocalPaths, AssetPaths: in.AssetPaths, Security: securityOf(in.tls),
-		ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout,
+		ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout, Gateway: in.Gateway.terms(),
 	})
 
 	for ctx.Err() == nil && in.available(offer.Back) == nil {

@@ -182,7 +182,11 @@ func (s *Splitter) try(w http.ResponseWriter, original *http.Request, to way) bo
 	r := original.WithContext(ctx)
 
 	if to.kind == passed {
-		switch sent, err := s.pass(w, r, to); {
+		switch sent, err := s.pass(w, r, to, ports{own: s.tls, other: to.link.terms.Security}); {
+		case sent && err != nil:
+			fail(w, r, http.StatusBadGateway, "the node that received this request did not answer; the request may have run")
+
+			return true
 		case sent:
 			return true
 		case errors.Is(err, mux.ErrBroken):
@@ -202,11 +206,11 @@ func (s *Splitter) try(w http.ResponseWriter, original *http.Request, to way) bo
 	return true
 }
 
-// pass sends a request over a link, once. If it has not sent the request, it returns the reason.
-func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, to way) (sent bool, err error) {
+// pass sends a request over a link, once. After an error, no response has begun.
+func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, to way, between ports) (sent bool, err error) {
 	defer to.link.requests.Done()
 
-	state, err := s.admit(w, r, to.link)
+	state, err := s.admit(w, r, to.link, between)
 	if errors.Is(err, mux.ErrBroken) {
 		return false, err
 	} else if err != nil {
@@ -226,7 +230,6 @@ func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, to way) (sent bo
 	sent, err = to.link.Pass(w, r, to.Cohort)
 	if sent && err != nil {
 		s.cfg.Log.DebugContext(r.Context(), "passed request failed", "peer", to.link.peer.Name, "err", err)
-		fail(w, r, http.StatusBadGateway, "the node that received this request did not answer; the request may have run")
 	}
 
 	return sent, err

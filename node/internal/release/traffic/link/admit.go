@@ -24,6 +24,8 @@ type Handshake struct {
 	Local  string   `msgpack:"l"`
 	// Asked identifies the server's request for a certificate, if it made one and the client presented none.
 	Asked []byte `msgpack:"a,omitempty"`
+	// Gateway is set for a client of the gateway.
+	Gateway bool `msgpack:"g,omitempty"`
 }
 
 // A verdict answers a [Handshake].

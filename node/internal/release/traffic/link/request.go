@@ -18,6 +18,7 @@ import (
 type request struct {
 	Cohort    string `msgpack:"c"`
 	SecondTry bool   `msgpack:"2,omitempty"`
+	Gateway   bool   `msgpack:"g,omitempty"`
 	Canceled  bool   `msgpack:"d,omitempty"` // the context is already done; opCancel may arrive after the handler has started
 
 	Method   string      `msgpack:"m"`
@@ -54,7 +55,7 @@ func requestOf(w http.ResponseWriter, r *http.Request, c Cohort) *request {
 	_, sendfile := hijack.Conn(r.Context()).(io.ReaderFrom)
 
 	q := &request{
-		Cohort: c.ID, SecondTry: c.SecondTry, Canceled: r.Context().Err() != nil,
+		Cohort: c.ID, SecondTry: c.SecondTry, Gateway: c.Gateway, Canceled: r.Context().Err() != nil,
 		Method: r.Method, URI: r.RequestURI, Proto: r.Proto, Host: r.Host, Header: r.Header,
 		Length: r.ContentLength, Encoding: r.TransferEncoding, Trailer: r.Trailer, Close: r.Close,
 		Remote: r.RemoteAddr, Local: LocalAddrOf(r), TLS: TLSStateOf(r.TLS),

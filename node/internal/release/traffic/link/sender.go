@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
@@ -39,6 +40,14 @@ type Terms struct {
 	WriteTimeout time.Duration `msgpack:"w"`
 	AssetPaths   []string      `msgpack:"a,omitempty"`
 	Security     Security      `msgpack:"s,omitempty"`
+	// Gateway is nil if the node has none, or runs Segue 0.6.0, which would give its requests to the application's server.
+	Gateway *GatewayTerms `msgpack:"g,omitempty"`
+}
+
+// GatewayTerms apply to the requests for a node's gateway, in place of the other [Terms].
+type GatewayTerms struct {
+	Surface  httpapi.Surface `msgpack:"u"`
+	Security Security        `msgpack:"s"`
 }
 
 // A Cohort is a group of requests that are asked to reconnect together.
@@ -46,8 +55,10 @@ type Cohort struct {
 	ID string
 	// Asked is done when they should.
 	Asked context.Context //nolint:containedctx // a signal that many requests share
-	// SecondTry is set if another release has answered them with 404.
+	// SecondTry is set if another release has answered them with 404, or its gateway cannot serve them.
 	SecondTry bool
+	// Gateway is set if they are for the peer's gateway, which its [Terms] must offer.
+	Gateway bool
 }
 
 // A Sender is the client's end of a link. It never repeats a request.
@@ -125,8 +136,11 @@ func (s *Sender) Pass(w http.ResponseWriter, r *http.Request, c Cohort) (sent bo
 	q := requestOf(w, r, c)
 	p := &passage{w: w, r: r, client: http.NewResponseController(w), http2: q.HTTP2, mode: q.Body}
 
+	if !c.Gateway { // a gateway sets its deadlines itself
+		p.applyTimeouts(&s.terms)
+	}
+
 	buffer := mux.Alloc(mux.HeaderSize)
-	p.applyTimeouts(&s.terms)
 	stream, err := s.conn.Open(addValue(batchIn(buffer), opRequest, q), p)
 	buffer.Free()
 

@@ -127,6 +127,11 @@ func WithSecondTry(ctx context.Context) context.Context {
 // IsSecondTry reports whether another release has answered a request with 404.
 func IsSecondTry(r *http.Request) bool { return r.Context().Value(secondTryKey{}) != nil }
 
+type gatewayKey struct{}
+
+// ForGateway reports whether another node has passed a request to this node's gateway.
+func ForGateway(r *http.Request) bool { return r.Context().Value(gatewayKey{}) != nil }
+
 // begin decodes a request, and starts its handler.
 func (x *exchange) begin(arg []byte) {
 	q, err := valueOf[request](arg)
@@ -134,6 +139,10 @@ func (x *exchange) begin(arg []byte) {
 	parent := x.host.Context(q.Cohort)
 	if q.SecondTry {
 		parent = WithSecondTry(parent)
+	}
+
+	if q.Gateway { // the application may cancel the base context of its server
+		parent = context.WithValue(context.WithoutCancel(parent), gatewayKey{}, true)
 	}
 
 	x.cohort = q.Cohort

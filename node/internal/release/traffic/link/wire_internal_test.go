@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
@@ -33,8 +34,13 @@ func TestGolden(t *testing.T) {
 	})
 	wiretest.Message(t, "answer-security", &answer{Terms: Terms{Security: Authenticated}})
 
+	surface := httpapi.Surface{httpapi.AspectMessage.Key("cart", "add"): {Oldest: 1, Newest: 2, Hidden: true}}
+	wiretest.Message(t, "answer-gateway", &answer{Terms: Terms{Gateway: &GatewayTerms{Surface: surface, Security: Encrypted}}})
+	wiretest.Message(t, "request-gateway", &request{Gateway: true})
+
 	state := TLSState{Unique: []byte{3}, Presented: []byte{4}, Verified: [][]byte{{5}}}
 	wiretest.Message(t, "handshake", &Handshake{State: state, Remote: "192.0.2.1:5", Local: "10.0.0.1:80", Asked: []byte{6}})
+	wiretest.Message(t, "handshake-gateway", &Handshake{State: state, Gateway: true})
 	wiretest.Message(t, "verdict", &verdict{State: &state, Refusal: "why"})
 	wiretest.Golden(t, "ops-handshake", newBatch().add(opHandshake).add(opVerdict)[mux.HeaderSize:])
 	wiretest.Message(t, "header", &header{fields})
