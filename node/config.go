@@ -161,7 +161,7 @@ type Config struct {
 	// ten times as long while data keeps arriving. Default: [DefaultHandoffTimeout], at most
 	// half of DrainTimeout.
 	HandoffTimeout time.Duration
-	// DrainTimeout limits the handoff of state at shutdown. Default: [DefaultDrainTimeout].
+	// DrainTimeout limits the handoff of state and the wait for open requests at shutdown. Default: [DefaultDrainTimeout].
 	DrainTimeout time.Duration
 	// SuccessorWait is how long a stopping node keeps serving and accepting joins if no node can take its state. It is
 	// part of DrainTimeout, and does not apply if all state is in a shared store. Set it where DataDir is deleted

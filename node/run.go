@@ -39,7 +39,7 @@ var errRan = errors.New("node: Run or Close was already called; create a new nod
 
 // Run joins the cluster and serves until ctx is done or an operator asks the node to leave,
 // which also cancels a ctx from [Signals]. It then hands off its processes within
-// Config.DrainTimeout, leaves the cluster and returns nil. If other hosts remain and the
+// Config.DrainTimeout, leaves the cluster, finishes the gateway's calls and returns nil. If other hosts remain and the
 // shutdown loses state or has to leave it in Config.DataDir, it returns an error.
 //
 // It also returns an error after a fatal failure: the node's name is taken, its disk or a listener failed, or the
@@ -137,13 +137,14 @@ func (n *Node) run(ctx context.Context) error {
 
 		leave()
 
-		by, undrained = n.operate.Drainer.Drain(base)
+		by, undrained = n.drain(base)
 	case <-base.Done():
 	}
 
 	close(n.closing)
 	closeFront()
 	ports.Wait()
+	n.http.await(base, n.http.timeLeft())
 	stop(nil)
 	parts.Wait()
 	close(n.core.Lifecycle.Stopped) // ends followers and watchers before the wait for slow handlers and hooks
@@ -154,18 +155,28 @@ func (n *Node) run(ctx context.Context) error {
 	return runError(base, errs, errors.Join(undrained, unready, retained), stuck)
 }
 
+// drain hands off or saves the state, and returns the deadline of the stop. A node that has left has nothing to lose by a kill, so
+// its open requests get the rest of that time. Their calls go to the new owners.
+func (n *Node) drain(ctx context.Context) (by time.Time, err error) {
+	by, err = n.operate.Drainer.Drain(ctx)
+
+	if n.operate.Drainer.Left() {
+		n.http.lingerUntil.Store(&by)
+
+		if err := n.recordTakeover(handedOver); err != nil {
+			n.log.WarnContext(ctx, "failed to record that this instance has handed over its state", "err", err)
+		}
+	}
+
+	return by, err
+}
+
 // releaseState retains what only the memory of a stopped node has, and then closes its sockets and stores.
 func (n *Node) releaseState() error {
 	n.background.Wait()
 	n.spareFiles.release()
 
 	retained := n.storage.Retainer.Exit(n.operate.Drainer.Evidence())
-
-	if n.operate.Drainer.Left() {
-		if err := n.recordTakeover(handedOver); err != nil {
-			n.log.Warn("failed to record that this instance has handed over its state", "err", err)
-		}
-	}
 
 	n.closeSockets()
 	n.storage.Close()

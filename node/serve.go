@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/inflight"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
 	"github.com/segue-cluster/segue/takeover"
 )
@@ -28,7 +30,13 @@ type listeners struct {
 	// The authenticating handlers of the gateway and the admin API; nil if not configured or not served yet.
 	calls, operators *httpapi.Guard
 
-	splitter *traffic.Splitter // nil unless the node runs under Serve
+	// These are nil unless the node runs under Serve.
+	splitter *traffic.Splitter
+	requests *inflight.Tracker
+	finished chan struct{} // closed when the stopping server has nothing left to wait for
+
+	// lingerUntil is the deadline of open requests once the node has handed everything over, and otherwise nil.
+	lingerUntil atomic.Pointer[time.Time]
 }
 
 // listen binds the HTTP ports.
@@ -77,6 +85,28 @@ func (l *listeners) close() {
 	}
 }
 
+// timeLeft returns for how long a stopping node may still wait for open requests.
+func (l *listeners) timeLeft() time.Duration {
+	if until := l.lingerUntil.Load(); until != nil {
+		return time.Until(*until)
+	}
+
+	return 0
+}
+
+// await waits until the application's server has finished its requests, for at most the given time.
+func (l *listeners) await(ctx context.Context, limit time.Duration) {
+	if l.finished == nil || limit <= 0 {
+		return
+	}
+
+	select {
+	case <-l.finished:
+	case <-ctx.Done():
+	case <-time.After(limit):
+	}
+}
+
 // handlers returns the handler of each bound HTTP port.
 func (n *Node) handlers() map[net.Listener]http.Handler {
 	version := admin.BuildVersion()
@@ -92,15 +122,15 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 	if n.http.gateway != nil {
 		port := &traffic.Gateway{TLS: n.tlsOf(n.http.gateway), Decodes: n.calls.Gateway.Decodes}
 		n.http.calls = httpapi.Gateway(n.calls.Gateway, httpapi.Options{
-			RemoteOwner: n.calls.Gateway.RemoteOwner, Detour: n.splitGateway(port),
+			RemoteOwner: n.calls.Gateway.RemoteOwner, Detour: n.detourOf(port),
 			Token: n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.calls.Gateway.Methods(),
 			Limited: n.cfg.limitedGatewayTokens(), Streams: n.calls.Gateway, StreamTypes: n.calls.Gateway.Streams(),
 			Memory:        n.core.Memory.Requests,
 			AdmitFollower: n.core.Memory.AdmitFollower, CountFollowers: n.core.Metrics.CountFollowers("gateway"),
 		})
-		port.Handler = n.withClientTrace(n.http.calls)
-		all[n.http.gateway] = port.Handler
+		all[n.http.gateway] = n.withClientTrace(n.http.calls)
+		n.receiveAtGateway(port, all[n.http.gateway])
 
 		// Under "segue dev", a web page in the developer's browser could reach the gateway by DNS rebinding.
 		if devmode.Current() != nil {
@@ -136,6 +166,7 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 	if ln == n.http.gateway { // the connection limit does not apply to probes and operators
 		c.Lobby = n.connLimiter
 		c.HTTP2 = true
+		c.Extend = n.http.timeLeft
 	}
 
 	if ln != n.http.ops {
@@ -150,8 +181,11 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 }
 
 // requestGrace is how long a stopping node delays its drain for requests to the application's own server. Slower
-// requests are answered during the drain.
+// requests are answered during and after the drain.
 const requestGrace = 5 * time.Second
+
+// streamsPart is the part of the drain timeout for which a stop waits for streaming responses, which may be endless.
+const streamsPart = 10
 
 // closeTime is how long hijacked connections get to close after the server has shut down.
 const closeTime = 5 * time.Second
@@ -167,6 +201,10 @@ func Stopping(ctx context.Context) <-chan struct{} { return hijack.Stopping(ctx)
 // is done, the server stops accepting requests and finishes those in flight, and the node
 // hands off its processes. If either fails, Serve shuts down the other and returns the error.
 // If the server cannot listen, the node is closed.
+//
+// Requests can go on after the handoff, and call processes on other nodes, until Config.DrainTimeout has passed. A
+// response that has been flushed gets a tenth of that time, and the request of an EventSource is canceled after 5
+// seconds. If no node takes over, Serve waits less, because the state must be saved in time.
 //
 // Hijacked connections, such as WebSockets, are notified through [Stopping] or
 // [http.Server.RegisterOnShutdown], at least 5 seconds before Serve closes them.
@@ -199,8 +237,12 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	handler, enclose := traffic.InsideH2C(server.Handler)
 	server.Handler = handler
 
+	n.http.requests, n.http.finished = inflight.NewTracker(), make(chan struct{})
+	n.operate.Drainer.Busy = n.http.requests.Busy
+
 	// The wrappers after the splitter run on the client's node, not on the one that serves a request.
 	splitter := n.splitTraffic(serving, server, ln, hijacked)
+	n.http.requests.Track(server)
 	n.connLimiter.Guard(open, server)
 
 	shutdown := takeover.Graceful(server)
@@ -219,21 +261,21 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 
 	stopping.Go(func() { splitter.Run(passing) })
 	stopping.Go(func() {
+		defer leave()
+
 		<-serving.Done()
 		time.AfterFunc(requestGrace, leave)
-		hijacked.Notify()
-
-		_ = shutdown(hosting) // the server is closed below in any case
-
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
-		defer cancel()
-
-		hijacked.Drain(closing)
-		n.release.Passed.Drain(closing)
-		leave()
+		n.finishRequests(passing, hijacked, func() { _ = shutdown(hosting) }) // the server is closed below in any case
 	})
 
 	err = n.Run(hosting)
+
+	// Calls fail from now on, which ends the requests that wait for one. Those still get to send their responses.
+	if !n.operate.Drainer.Left() {
+		stop()
+		leave()
+		n.http.await(passing, closeTime)
+	}
 
 	closed()
 
@@ -248,4 +290,27 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	}
 
 	return err
+}
+
+// finishRequests shuts the application's server down, and waits for what is open on it or passed to it, or until ctx is done.
+func (n *Node) finishRequests(ctx context.Context, hijacked *hijack.Tracker, shutdown func()) {
+	defer close(n.http.finished)
+
+	release := n.http.requests.Stop(closeTime, max(n.cfg.DrainTimeout/streamsPart, requestGrace))
+	defer release()
+
+	hijacked.Notify()
+	shutdown()
+
+	if n.http.requests.Busy() {
+		n.log.InfoContext(ctx, "waiting for open requests", "next", "let long-lived handlers return on node.Stopping")
+		n.http.requests.Wait(ctx)
+	}
+
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
+	defer cancel()
+
+	n.http.requests.Drain(closing)
+	hijacked.Drain(closing)
+	n.release.Passed.Drain(closing)
 }

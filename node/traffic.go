@@ -38,7 +38,7 @@ func (n *Node) splitTraffic(serving context.Context, server *http.Server, ln net
 	}
 
 	counted := n.release.Routes.Wrap(server.Handler)
-	n.receiveTraffic(serving, server, counted, ln) // before the splitter sets a ConnContext
+	n.receiveTraffic(serving, server, n.http.requests.Wrap(counted), ln) // before the splitter sets a ConnContext
 	splitter := traffic.NewSplitter(serving, server, counted, hijacked, cfg)
 
 	server.Handler = splitter
@@ -71,16 +71,21 @@ func (n *Node) receiveTraffic(serving context.Context, server *http.Server, hand
 	n.release.Passed.Open(base, serving, server, handler)
 }
 
-// splitGateway lets the gateway take passed requests, and returns its own way to other releases. That is nil without [Node.Serve].
-func (n *Node) splitGateway(port *traffic.Gateway) func(*http.Request, httpapi.Need) httpapi.Pass {
+// detourOf returns the gateway's way to other releases, which is nil without [Node.Serve].
+func (n *Node) detourOf(port *traffic.Gateway) func(*http.Request, httpapi.Need) httpapi.Pass {
 	if n.http.splitter == nil {
 		return nil
 	}
 
-	port.Surface = n.calls.Gateway.Surface()
-	n.release.Passed.Gateway = port
-
 	return func(r *http.Request, need httpapi.Need) httpapi.Pass { return n.http.splitter.Detour(port, r, need) }
+}
+
+// receiveAtGateway lets other nodes pass requests to the gateway's handler, if the node runs under [Node.Serve].
+func (n *Node) receiveAtGateway(port *traffic.Gateway, handler http.Handler) {
+	if n.http.splitter != nil {
+		port.Handler, port.Surface = n.http.requests.Wrap(handler), n.calls.Gateway.Surface()
+		n.release.Passed.Gateway = port
+	}
 }
 
 func defaultLocalPaths() []string {

@@ -43,6 +43,9 @@ type ServeConfig struct {
 	// [DefaultGrace].
 	Grace time.Duration
 
+	// Extend is called when the context of [Serve] ends, and may be nil. It returns a longer time for requests than Grace, if any.
+	Extend func() time.Duration
+
 	// Leaving reports whether the node is shutting down. Every response then closes its connection, so that
 	// clients move to another node in time. It is called for every request, and may be nil.
 	Leaving func() bool
@@ -59,7 +62,7 @@ type ServeConfig struct {
 }
 
 // Serve serves requests on ln, which it owns, until ctx is done. It then closes ln, finishes the requests that are
-// running or just arriving, and returns nil. Request contexts outlive ctx by up to Grace; requests that take
+// running or just arriving, and returns nil. Request contexts outlive ctx by up to Grace or Extend; requests that take
 // longer are aborted, and Serve returns an error. It waits up to one more Grace period for their handlers to
 // return.
 func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
@@ -114,7 +117,12 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 		}
 	}
 
-	graceful, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Grace)
+	grace := c.Grace
+	if c.Extend != nil {
+		grace = max(grace, c.Extend())
+	}
+
+	graceful, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
 	defer cancel()
 
 	if failed == nil {
@@ -129,7 +137,7 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 
 	// A timeout is harmless if no handler is running: the remaining connections have sent no request.
 	if err := srv.Shutdown(graceful); err != nil && f.busy() {
-		failed = errors.Join(failed, fmt.Errorf("serve %s: open requests were aborted after %s: %w", ln.Addr(), c.Grace, err))
+		failed = errors.Join(failed, fmt.Errorf("serve %s: open requests were aborted after %s: %w", ln.Addr(), grace, err))
 	}
 
 	cut(errCutOff)

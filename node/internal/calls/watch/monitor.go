@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/calls/router"
+	"github.com/segue-cluster/segue/node/internal/core/wake"
 )
 
 // A subscription waits for notifications, so it cannot distinguish an idle process from a partition. The monitor
@@ -134,6 +135,16 @@ func (ws *Service) assess(owners map[segue.NodeID]ownerStatus) map[segue.NodeID]
 
 	watched := map[segue.NodeID]segue.Address{}
 	unleased, wasLeased := ws.Cluster.Unleased()
+
+	// A node that has left the cluster still serves its open requests. It needs no lease for that, but learns of no moves, so it polls.
+	if !ws.Cluster.Guide().IsZero() {
+		for _, w := range all {
+			w.link.set(segue.NodeID{}, nil)
+			wake.Signal(w.hurry)
+		}
+
+		return nil
+	}
 
 	for _, w := range all {
 		owner := ws.routeOf(w.Request.Addr).Owner

@@ -21,7 +21,7 @@ type Reader interface {
 // Repeat has r read a process now and whenever it may have changed, until ctx ends or the node stops.
 // A read is canceled and repeated if the process gets another owner.
 func (ws *Service) Repeat(ctx context.Context, addr segue.Address, r Reader) {
-	w := &Subscription{svc: ws, Request: &router.Request{Addr: addr}, reader: r}
+	w := &Subscription{svc: ws, Request: &router.Request{Addr: addr}, reader: r, hurry: make(chan struct{}, 1)}
 
 	ws.subscriptions.join(w) // so that [Service.monitor] probes the owner and reports faults
 	defer ws.subscriptions.leave(w)

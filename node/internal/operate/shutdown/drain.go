@@ -41,6 +41,7 @@ type Drainer struct {
 	DataDir        string
 	KeepState      bool                  // write a checkpoint when the whole cluster stops
 	NotifyStopping func(context.Context) // called when the drain begins
+	Busy           func() bool           // reports whether the application's server has open requests; nil without one
 
 	evidence disposal.Evidence
 	left     bool
@@ -135,6 +136,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		}
 	})
 
+	dr.awaitRequests(ctx)
 	dr.Host.Stopping.Store(true)
 
 	if d := dr.Lifecycle.Driver(); d != nil {

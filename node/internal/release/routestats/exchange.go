@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/node/internal/core/paired"
+	"github.com/segue-cluster/segue/node/internal/release/inflight"
 )
 
 // overdueAfter is when a request is counted although its handler has not returned, as that of a stream or a deadlock.
@@ -130,6 +131,8 @@ func (e *exchange) wrote(b []byte, n int64, err error) {
 }
 
 func (e *exchange) flushed() {
+	inflight.Flushed(e.served.Context())
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
@@ -137,6 +140,8 @@ func (e *exchange) flushed() {
 }
 
 func (e *exchange) hijacked() {
+	inflight.Hijacked(e.served.Context())
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 

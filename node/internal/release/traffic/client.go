@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/segue-cluster/segue/node/internal/release/inflight"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
@@ -43,7 +44,7 @@ func identify(r *http.Request) string {
 		return credentials
 	}
 
-	if link.Upgrades(r) || followsEvents(r) {
+	if link.Upgrades(r) || inflight.FollowsEvents(r) {
 		return host + r.URL.Path // a reconnect changes the port, and often a cursor in the query
 	}
 
@@ -72,9 +73,4 @@ func withoutPort(addr string) string {
 	}
 
 	return strings.Trim(addr, "[]")
-}
-
-// followsEvents reports whether r asks for server-sent events as an EventSource does, which reconnects by itself.
-func followsEvents(r *http.Request) bool {
-	return r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
 }

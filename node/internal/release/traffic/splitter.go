@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/inflight"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
@@ -167,9 +168,11 @@ func (s *Splitter) try(w http.ResponseWriter, original *http.Request, to way) bo
 
 	switch {
 	case link.Upgrades(original) || original.Method == http.MethodConnect:
+		inflight.Hijacked(ctx)
+
 		done := s.hijacked.Expect(ctx)
 		defer done()
-	case followsEvents(original):
+	case inflight.FollowsEvents(original):
 		var cancel context.CancelFunc
 
 		ctx, cancel = context.WithCancel(ctx)
@@ -237,7 +240,7 @@ func (s *Splitter) pass(w http.ResponseWriter, r *http.Request, to way, between 
 
 // fail answers a request that no handler has answered.
 func fail(w http.ResponseWriter, r *http.Request, status int, text string) {
-	if followsEvents(r) {
+	if inflight.FollowsEvents(r) {
 		panic(http.ErrAbortHandler) // an EventSource retries after a broken connection, but not after a status
 	}
 

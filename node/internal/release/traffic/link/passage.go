@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
+	"github.com/segue-cluster/segue/node/internal/release/inflight"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
@@ -130,6 +131,7 @@ func (p *passage) repeat(o op, arg []byte) error {
 		_, err := io.Copy(p.w, struct{ io.Reader }{bytes.NewReader(arg)})
 		p.report(err)
 	case opFlush:
+		inflight.Flushed(p.r.Context())
 		p.report(p.client.Flush())
 	case opWriteDeadline:
 		p.setWriteDeadline(time.Duration(numberOf(arg)))
@@ -208,6 +210,7 @@ func (p *passage) closeAfterResponse() {
 }
 
 func (p *passage) hijack() error {
+	inflight.Hijacked(p.r.Context())
 	p.ignoreCancel()
 	p.begun = true
 

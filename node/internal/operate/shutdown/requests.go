@@ -1,0 +1,45 @@
+package shutdown
+
+import (
+	"context"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/base/clock"
+)
+
+// The parts of the drain timeout for which the only host goes on serving open requests. If it has state to save afterwards, the
+// default of 20 s leaves time for that even within the 30 s that Kubernetes grants by default.
+const (
+	requestsPart       = 2
+	requestsBeforeSave = 15
+)
+
+// awaitRequests delays the drain of the only host while requests are open, because no other node could serve their calls. There is no
+// handoff to delay then, and the wait ends as soon as a host joins.
+func (dr *Drainer) awaitRequests(ctx context.Context) {
+	if dr.Busy == nil {
+		return
+	}
+
+	limit := dr.DrainTimeout / requestsPart
+	if dr.KeepState || dr.Writer != nil || dr.Restorer.Latest() != 0 {
+		limit = dr.DrainTimeout / requestsBeforeSave
+	}
+
+	for by := time.Now().Add(limit); dr.Busy() && dr.onlyHost() && time.Now().Before(by) && clock.Pause(ctx, successorPoll); {
+	}
+}
+
+// onlyHost reports whether no other member hosts processes. Stopping ones count, because all hosts must stop together.
+func (dr *Drainer) onlyHost() (only bool) {
+	dr.Cluster.Table(func(t *ownership.Table) {
+		_, only = t.Members[dr.Cluster.ID()]
+
+		for id, m := range t.Members {
+			only = only && (id == dr.Cluster.ID() || !m.Hosting || m.Fenced)
+		}
+	})
+
+	return only
+}
