@@ -35,7 +35,7 @@ type Tracker struct {
 // NewTracker returns a tracker without a server.
 func NewTracker() *Tracker {
 	t := &Tracker{}
-	t.expired, t.expire = context.WithCancel(context.Background()) //nolint:forbidigo // only Stop ends it
+	t.expired, t.expire = context.WithCancel(context.Background()) //nolint:forbidigo,gosec // only Stop ends it
 
 	return t
 }
