@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -80,15 +81,17 @@ func (c *Cluster) Guide() (guide segue.NodeID) {
 		return guide
 	}
 
-	c.machine.View(func(t *ownership.Table) {
-		for id, m := range t.Members { // in random order, so that a retry can avoid a node that is gone
-			if id != c.id && m.Hosting && !m.Fenced {
-				guide = id
+	// Only gossip stays current. The choice is random, so that a retry can avoid a node that is gone or hosts nothing.
+	members := c.gossip.Members()
+	for _, i := range rand.Perm(len(members)) {
+		if m := &members[i]; m.Meta.Node != c.id && m.Status.Live() {
+			guide = m.Meta.Node
 
+			if !m.Meta.Flags.Has(gossip.FlagStopping) {
 				break
 			}
 		}
-	})
+	}
 
 	return guide
 }

@@ -125,7 +125,7 @@ func TestOpenRequestsOutlastTheHandoff(t *testing.T) {
 	t.Parallel()
 
 	simulateEmpty(t, func(s *site) {
-		first, second, third := s.startPolled(oldRelease), s.startPolled(oldRelease), s.startPolled(oldRelease)
+		first, second := s.startPolled(oldRelease), s.startPolled(oldRelease)
 		s.tally(first, 1)
 
 		poll, watch := s.open(first, http.MethodGet, target(first, "/poll/3m")), s.open(first, http.MethodGet, target(first, "/await"))
@@ -133,8 +133,8 @@ func TestOpenRequestsOutlastTheHandoff(t *testing.T) {
 		first.Terminate()
 		s.Advance(20 * time.Second)
 
-		// The tally moves on, unknown to the first node.
-		s.startPolled(oldRelease)
+		// The only node that the first one knew is replaced in turn.
+		third := s.startPolled(oldRelease)
 		s.MustStop(second)
 		s.want("long poll", <-poll, "200 1.0.0 2 <nil>")
 		s.want("watch", <-watch, "200 2 <nil> <nil>")
