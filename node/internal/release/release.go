@@ -207,6 +207,7 @@ func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *pref
 		Memory:         c.Memory,
 		Lifecycle:      c.Lifecycle,
 		Peers:          c.Peers,
+		Catalogs:       c.Catalogs,
 		Consent:        c.Consent,
 		Time:           c.Time,
 		DrainTimeout:   c.DrainTimeout,

@@ -140,10 +140,10 @@ func fillBaskets(t *testing.T, kind node.Kind) *seguetest.Cluster {
 }
 
 // compareWith rehearses a release, and returns the report with its unexpected differences.
-func compareWith(t *testing.T, c *seguetest.Cluster, kind node.Kind) (r *admin.Answers, unexpected string) {
+func compareWith(t *testing.T, c *seguetest.Cluster, kinds ...node.Kind) (r *admin.Answers, unexpected string) {
 	t.Helper()
 
-	next := c.Start(plain("1.1.0", kind))
+	next := c.Start(node.Config{Release: "1.1.0", Kinds: kinds})
 	r = rehearse(t, c, admin.RehearsalRequest{To: "1.1.0"}).Answers
 
 	if err := c.Stop(next); err != nil {

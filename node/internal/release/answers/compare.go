@@ -71,7 +71,10 @@ func Compare(local, other *Outcome) []Diff {
 		})
 	}
 
-	d.value(fieldReply, &local.Reply, &other.Reply)
+	if !other.Reply.empty() {
+		d.value(fieldReply, &local.Reply, &other.Reply)
+	}
+
 	d.effects(fieldSends, "to", local.Sends, other.Sends)
 
 	if local.Ended != other.Ended {
@@ -111,13 +114,19 @@ func (d *diffs) value(root string, local, other *Value) {
 	case local.Failure != "" || other.Failure != "" || local.Version != other.Version:
 		d.add(Diff{Field: root, Values: func() (a, b string) { return local.describe(), other.describe() }})
 	default:
-		l := layoutOf(root, local.Schema, local.Version)
-		for _, path := range slices.Concat(local.Dropped, other.Dropped) {
-			l.remove(root + "." + path)
-		}
-
+		l := sharedLayout(root, local, other)
 		d.parts(l.split(local.Bytes), l.split(other.Bytes))
 	}
+}
+
+// sharedLayout returns the layout of the fields that a value has in both releases.
+func sharedLayout(root string, local, other *Value) *layout {
+	l := layoutOf(root, local.Schema, local.Version)
+	for _, path := range slices.Concat(local.Dropped, other.Dropped) {
+		l.remove(root + "." + path)
+	}
+
+	return l
 }
 
 // same reports whether two values have the same encoding, or both failed to encode.
@@ -163,8 +172,18 @@ func (d *diffs) effects(root, target string, local, other []Effect) {
 	l := effectsLayout{root: root, target: target, messages: map[string]*layout{}}
 
 	for i := range local {
-		if m, name := &local[i].Message, l.messageName(&local[i]); m.Schema != nil && l.messages[name] == nil {
-			l.messages[name] = layoutOf(root+"[].message", m.Schema, m.Version)
+		m, name := &local[i].Message, l.messageName(&local[i])
+		if _, done := l.messages[name]; done || m.Schema == nil {
+			continue
+		}
+
+		switch j := slices.IndexFunc(other, func(e Effect) bool { return l.messageName(&e) == name }); {
+		case j < 0:
+			l.messages[name] = sharedLayout(root+"[].message", m, m)
+		case other[j].Message.empty():
+			l.messages[name] = nil
+		default:
+			l.messages[name] = sharedLayout(root+"[].message", m, &other[j].Message)
 		}
 	}
 
@@ -174,7 +193,7 @@ func (d *diffs) effects(root, target string, local, other []Effect) {
 // An effectsLayout turns timers or sent messages into a collection.
 type effectsLayout struct {
 	root, target string             // field names of the list and of an effect's Target, such as "sends" and "to"
-	messages     map[string]*layout // by messageName
+	messages     map[string]*layout // by messageName; nil for a message that has no fields in one release
 }
 
 func (l *effectsLayout) messageName(e *Effect) string {
@@ -182,9 +201,7 @@ func (l *effectsLayout) messageName(e *Effect) string {
 		return e.Handler
 	}
 
-	kind, _, _ := strings.Cut(e.Target, "/")
-
-	return kind + "." + e.Handler
+	return e.receiverKind() + "." + e.Handler
 }
 
 func (l *effectsLayout) split(list []Effect) *part {

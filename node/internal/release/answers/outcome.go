@@ -1,6 +1,7 @@
 package answers
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +51,7 @@ type Value struct {
 	Version schema.Version `msgpack:"v,omitempty"`
 	Bytes   []byte         `msgpack:"b,omitempty"`
 	Failure string         `msgpack:"f,omitempty"` // why the value could not be encoded in Version
-	Dropped []string       `msgpack:"d,omitempty"` // fields of a state in Version that a later schema.Drop removes
+	Dropped []string       `msgpack:"d,omitempty"` // fields in Version that a later schema.Drop removes
 }
 
 // An Effect is the wire format of a timer or a sent message.
@@ -73,6 +74,16 @@ func (o *Outcome) Size() int {
 
 	return size
 }
+
+// SortTimers brings the timers into the order in which they are compared.
+func (o *Outcome) SortTimers() {
+	slices.SortFunc(o.Timers, func(a, b Effect) int {
+		return cmp.Or(cmp.Compare(a.Handler, b.Handler), cmp.Compare(a.Target, b.Target))
+	})
+}
+
+// empty reports whether the value's type has no fields in its release.
+func (v *Value) empty() bool { return v.Version == 0 && v.Failure == "" }
 
 func (v *Value) size() int { return len(v.Bytes) + len(v.Failure) + len(strings.Join(v.Dropped, " ")) }
 

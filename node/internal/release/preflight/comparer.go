@@ -83,6 +83,7 @@ type comparedReplay struct {
 	origin  origin
 	given   bool            // an operator supplied the message
 	sent    handoff.Body    // the message for the other node
+	scope   *answers.Scope  // of the effects that are compared
 	here    answers.Outcome // outcome of the first run in this release
 
 	firstSeed   uint64   // of the first run in each release
@@ -179,6 +180,7 @@ func (c *comparer) first(ctx context.Context, t *comparedReplay) (err error) {
 	}
 
 	began := time.Now()
+	t.scope = t.Scope(t.of.addr, t.of.record, c.svc.Catalogs.SharedWith(c.to.Node))
 	t.firstSeed = rand.Uint64()
 	t.Seed = t.firstSeed
 	t.here, err = c.runHere(ctx, t)
@@ -298,12 +300,16 @@ func (t *comparedReplay) compareWith(local, other *answers.Outcome) []answers.Di
 		return nil
 	}
 
-	return answers.Compare(t.ofApplication(*local), t.ofApplication(*other))
+	return answers.Compare(t.compared(*local), t.compared(*other))
 }
 
-// ofApplication removes Segue's own timing from an outcome: the presence timer, and the interval in the reply to a
-// renewal. They change with the grace period or the version of Segue, which must not block a release.
-func (t *comparedReplay) ofApplication(o answers.Outcome) *answers.Outcome {
+// compared returns the part of an outcome that is compared. That excludes the effects outside the replay's scope, and
+// Segue's own timing: the presence timer, and the interval in the reply to a renewal. Those change with the grace period
+// or the version of Segue, which must not block a release.
+func (t *comparedReplay) compared(o answers.Outcome) *answers.Outcome {
+	t.scope.Restrict(&o)
+	t.scope.RestrictCancellations(&o)
+
 	o.Timers = slices.DeleteFunc(slices.Clone(o.Timers), func(e answers.Effect) bool { return e.Target == kind.PresenceTick })
 
 	if t.handler.wire == kind.PresenceRenewal {

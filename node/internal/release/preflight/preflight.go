@@ -45,6 +45,7 @@ type Config struct {
 	Memory    *memlimit.Governor
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
+	Catalogs  *peer.Catalogs
 	Consent   *major.Consent
 	Time      *clustertime.Clock
 

@@ -58,7 +58,7 @@ func (pf *Checker) ServeReplay(ctx context.Context, from segue.NodeID, q *Replay
 
 	a := &ReplayResponse{}
 	size := 0
-	to := pf.Images.Peer(source)
+	to, shared := pf.Images.Peer(source), pf.Catalogs.SharedWith(from)
 
 	for _, c := range q.Copies {
 		addr, badAddress := segue.ParseAddress(c.Process)
@@ -73,6 +73,9 @@ func (pf *Checker) ServeReplay(ctx context.Context, from segue.NodeID, q *Replay
 			if err != nil {
 				return nil, err
 			}
+
+			// An owner on Segue 0.6.0 or earlier would count the effects for handlers that it lacks.
+			c.Replays[i].Scope(addr, r, shared).Restrict(&o)
 
 			a.Outcomes = append(a.Outcomes, o)
 			a.Clock = pf.Time.Read().Wall

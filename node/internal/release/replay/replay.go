@@ -44,6 +44,16 @@ type Replay struct {
 	Loads bool   `msgpack:"l,omitempty"` // a process without a record starts from the loader
 }
 
+// Scope returns the scope of the replay on a process, whose record is nil if the replay creates it.
+func (t *Replay) Scope(addr segue.Address, record *handoff.Record, shared func(kind, handler string) bool) *answers.Scope {
+	s := &answers.Scope{Shared: shared, Kind: addr.Kind, Fired: t.Timer}
+	if record != nil {
+		s.Timers = record.Timers
+	}
+
+	return s
+}
+
 // Host is what replays need of a [host.Host].
 type Host interface {
 	RunOnCopy(c *host.Copy) host.CopyResult
@@ -307,18 +317,20 @@ func (x *replayRun) addEffects(o *answers.Outcome, content *image.Content, res *
 		o.Timers = append(o.Timers, e)
 	}
 
-	slices.SortFunc(o.Timers, func(a, b answers.Effect) int {
-		return cmp.Or(cmp.Compare(a.Handler, b.Handler), cmp.Compare(a.Target, b.Target))
-	})
+	o.SortTimers()
 }
 
+// message encodes the message of a timer or a send. Unlike a delivery, it may lose fields that an owner must understand,
+// since the other release has nothing to compare them with.
 func (x *replayRun) message(k *kind.Kind, b handoff.Body) answers.Value {
 	s := k.Handlers[b.Name].Message
 
 	return x.value(s, func(v schema.Version) ([]byte, error) {
-		err := s.Downgrade(&b, v)
+		if from := schema.Version(b.Version); from > v {
+			return s.Migrate(nil, b.Bytes, from, v)
+		}
 
-		return b.Bytes, err
+		return b.Bytes, nil
 	})
 }
 
@@ -329,9 +341,7 @@ func (x *replayRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, 
 	}
 
 	v := answers.Value{Schema: s.Schema, Version: x.to.Version(s)}
-	if s == x.kind.State {
-		v.Dropped = schema.Dropped(s.Schema, v.Version)
-	}
+	v.Dropped = schema.Dropped(s.Schema, v.Version)
 
 	b, err := encode(v.Version)
 	if err != nil {
