@@ -266,6 +266,7 @@ func (s *Subsystem) newGates(cfg *Config, c *core.Subsystem, p *process.Subsyste
 		Release:         c.Name.Release,
 		Cluster:         c.Cluster,
 		Peers:           c.Peers,
+		Catalogs:        c.Catalogs,
 		Log:             c.Log,
 		Runs:            p.Stats.Runs,
 		CredentialsFile: cfg.GateCredentialsFile,

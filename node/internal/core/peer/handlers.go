@@ -1,6 +1,11 @@
 package peer
 
-import "github.com/segue-cluster/segue"
+import (
+	"maps"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+)
 
 // SharedWith returns a function that reports whether both this node and a peer have a handler. A peer whose catalog is
 // unknown is assumed to have every handler.
@@ -12,4 +17,23 @@ func (c *Catalogs) SharedWith(id segue.NodeID) func(kind, handler string) bool {
 
 		return c.own.support(name, 0) == defined && (other.Release == "" || other.support(name, 0) == defined)
 	}
+}
+
+// AddedHandlers returns the sorted names of the handlers that release to has, and release from lacks. It reports false
+// unless the catalogs of both are known.
+func (c *Catalogs) AddedHandlers(from, to string) (names []string, known bool) {
+	c.mu.Lock()
+	all := append(slices.Collect(maps.Values(c.others)), c.own)
+	c.mu.Unlock()
+
+	older := slices.IndexFunc(all, func(catalog Catalog) bool { return catalog.Release == from })
+	newer := slices.IndexFunc(all, func(catalog Catalog) bool { return catalog.Release == to })
+
+	if older < 0 || newer < 0 {
+		return nil, false
+	}
+
+	names = slices.Sorted(maps.Keys(all[newer].Heads))
+
+	return slices.DeleteFunc(names, func(name string) bool { return all[older].support(name, 0) == defined }), true
 }

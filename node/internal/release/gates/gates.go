@@ -30,6 +30,7 @@ type Evaluator struct {
 	Release         string // of this node
 	Cluster         *cluster.Cluster
 	Peers           *peer.Client
+	Catalogs        *peer.Catalogs
 	Log             *slog.Logger
 	Turns           func() gate.Turns                 // returns this node's turn statistics
 	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers

@@ -30,6 +30,7 @@ type pairing struct {
 	delayed     bool // calls have waited for their shards since the last sample
 	waivers     paired.Waivers
 	declared    map[string][]Declaration // by release
+	added       []string                 // the handlers that only the new release has
 
 	mu         sync.Mutex // held by [Evaluator.Run] to change the comparison, and by other goroutines to read it
 	comparison paired.Comparison

@@ -2,11 +2,14 @@ package gates
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
@@ -15,6 +18,8 @@ const (
 	settleTime = 30 * time.Second
 	// How much longer the last wait of a rollout lasts while an entry point is suspect.
 	maxExtension = 2 * time.Minute
+	// How many of the new handlers without a run a verdict names.
+	maxUntried = 5
 )
 
 // progressOf describes a rollout that has been in its phase for some time.
@@ -33,14 +38,16 @@ func progressOf(ro *ownership.Rollout, inPhase time.Duration) paired.Stage {
 
 // judge evaluates an errors or latency gate. The reason begins with what has failed, or else says how much was judged.
 func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
-	var judged, result string
+	var judged, result, untried string
 
 	if rise, factor := g.Limits(); factor > 0 {
 		f.entries = p.comparison.Latency(factor, paired.Contention{Most: o.Contention(0.9), Tail: o.Contention(0.999)})
 		result = fmt.Sprintf("no judged entry point is significantly over %d times slower", factor)
 	} else {
 		f.entries = p.comparison.Errors(rise, p.waivers)
-		coverage, _ := paired.Coverage(p.comparison.Summaries())
+		summaries := p.comparison.Summaries()
+		coverage, _ := paired.Coverage(summaries)
+		untried = p.untried(summaries)
 		judged, result = "judged "+coverage+"; ", "none succeeds less often"
 
 		if len(p.waivers) > 0 {
@@ -76,8 +83,32 @@ func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
 	}
 
 	f.why = g.String() + ": " + f.why
+	if f.verdict != gate.Fail {
+		f.why += untried
+	}
 
 	return f
+}
+
+// untried returns a clause that names the service's new handlers without a run, or "". A feature that waits for
+// node.Served stays off until the old nodes have left, so no gate sees it.
+func (p *pairing) untried(summaries []paired.Summary) string {
+	names := slices.DeleteFunc(slices.Clone(p.added), func(name string) bool {
+		_, handler, _ := strings.Cut(name, ".")
+
+		return handler == kind.PresenceRenewal || handler == kind.PresenceTick ||
+			slices.ContainsFunc(summaries, func(s paired.Summary) bool { return s.Name == name && s.New.Count > 0 })
+	})
+	if len(names) == 0 {
+		return ""
+	}
+
+	list := strings.Join(names[:min(len(names), maxUntried)], ", ")
+	if len(names) > maxUntried {
+		list += fmt.Sprintf(" and %d more", len(names)-maxUntried)
+	}
+
+	return "; " + phrase.Plural(len(names), "new handler", "new handlers") + " never ran: " + list
 }
 
 // others counts the proven findings after the first.

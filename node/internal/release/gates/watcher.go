@@ -295,6 +295,10 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 
 	if p := c.evaluation.pairing; p != nil {
 		w.ev.Cluster.Table(func(t *ownership.Table) { p.waive(ro, acceptedFor(t, ro.To)) })
+
+		if added, known := w.ev.Catalogs.AddedHandlers(ro.From, ro.To); known { // a catalog leaves with its last node
+			p.added = added
+		}
 	}
 
 	j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
