@@ -146,7 +146,10 @@ func (d declaration[S, M, R]) call(ctx context.Context, n *Node, once, key strin
 func (d declaration[S, M, R]) method() client.Method[M, R] {
 	e := evolutionOf(d.options)
 
-	m := client.Method[M, R]{Kind: d.kind, Name: d.name, MessageVersion: uint32(1 + len(e.message)), ReplyVersion: uint32(1 + len(e.reply))}
+	m := client.Method[M, R]{
+		Kind: d.kind, Name: d.name,
+		MessageVersion: uint32(1 + len(stepsOf[M](e.message))), ReplyVersion: uint32(1 + len(stepsOf[R](e.reply))),
+	}
 	if len(e.former) > 0 {
 		m.Name = e.former[0] // the oldest name of a renamed message, which every release accepts
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -245,20 +246,38 @@ func MustUnderstand(fields ...string) MessageOption {
 }
 
 // MessageSteps declares the steps from earlier versions of the message, oldest first. The
-// message's version is the number of steps plus one.
+// message's version is the number of steps plus one. A type that several handlers use can declare its
+// steps once instead; see [schema.Steps]. This option then overrides them.
 func MessageSteps(steps ...schema.Part) MessageOption {
-	return func(e *evolution) { e.message = steps }
+	return func(e *evolution) { e.message = append([]schema.Part{}, steps...) }
 }
 
 // ReplySteps is [MessageSteps] for the reply.
 func ReplySteps(steps ...schema.Part) MessageOption {
-	return func(e *evolution) { e.reply = steps }
+	return func(e *evolution) { e.reply = append([]schema.Part{}, steps...) }
+}
+
+// stepsOf returns the steps of a message, reply or event: those of its option, which are nil without one, or else
+// those of its type.
+func stepsOf[T any](option []schema.Part) []schema.Part {
+	if t, ok := any(new(T)).(interface{ Steps() schema.Steps[T] }); ok && option == nil {
+		return t.Steps()
+	}
+
+	return option
 }
 
 // Schemas returns the schemas of the kinds' states, messages and replies, sorted by name. If [New] would refuse the
 // kinds, the list ends with a placeholder that makes schematest.Lock fail with the reasons.
 func Schemas(kinds ...Kind) []schema.Schema {
 	list := schemasOf(kinds)
+
+	for i, s := range list {
+		if j := slices.IndexFunc(kinds, func(k Kind) bool { return k.def.Name == s.Name() }); j >= 0 {
+			list[i] = &handledState{s, slices.Collect(maps.Keys(kinds[j].def.Handlers))}
+		}
+	}
+
 	if err := validDefinitions(kinds); err != nil {
 		list = append(list, &refusedKinds{schema.MustDefine[struct{ Invalid bool }]("invalid-kinds", 1), err})
 	}
@@ -267,6 +286,18 @@ func Schemas(kinds ...Kind) []schema.Schema {
 }
 
 func schemasOf(kinds []Kind) []schema.Schema { return kind.Schemas(definitions(kinds)...) }
+
+// handledState carries the handlers of a kind through [Schemas], since those without content have no schema.
+type handledState struct {
+	schema.Schema
+
+	handlers []string
+}
+
+var _ stateprobe.Handled = (*handledState)(nil)
+
+// Handlers implements [stateprobe.Handled].
+func (s *handledState) Handlers() []string { return s.handlers }
 
 // refusedKinds carries an error through [Schemas], which has no result for one.
 type refusedKinds struct {
@@ -322,5 +353,6 @@ func register[S, M, R any](k *Kind, h *kind.Handler, handle func(*Turn, *S, M) (
 	h.Critical = e.critical
 	h.Internal = e.internal
 	h.Changes, h.Retry = e.changesOf(k, h.Name), e.retryOf(k, h)
-	kind.AddHandler(&k.def, h, func(t *host.Turn, state *S, m M) (R, error) { return handle((*Turn)(t), state, m) }, e.message, e.reply)
+	kind.AddHandler(&k.def, h, func(t *host.Turn, state *S, m M) (R, error) { return handle((*Turn)(t), state, m) },
+		stepsOf[M](e.message), stepsOf[R](e.reply))
 }

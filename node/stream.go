@@ -45,7 +45,7 @@ func DeclareStream[E, S any](state *schema.Kind[S], name string, options ...Mess
 func (s Stream[S, E]) In(field func(state *S) *EventLog[E], keep Retention) KindOption {
 	return func(k *Kind) {
 		e := evolutionOf(s.options)
-		event, err := codec.Define[E](s.kind+"."+s.name, e.message)
+		event, err := codec.Define[E](s.kind+"."+s.name, stepsOf[E](e.message))
 
 		switch {
 		case err != nil:
@@ -125,7 +125,7 @@ func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {
 
 // Client returns the stream for followers outside the cluster. It carries this release's schema version of E.
 func (s Stream[S, E]) Client() client.Stream[E] {
-	return client.Stream[E]{Kind: s.kind, Name: s.name, Version: uint32(1 + len(evolutionOf(s.options).message))}
+	return client.Stream[E]{Kind: s.kind, Name: s.name, Version: uint32(1 + len(stepsOf[E](evolutionOf(s.options).message)))}
 }
 
 // definition returns the stream as a kind has registered it. The kind may be nil.

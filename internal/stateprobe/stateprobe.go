@@ -45,6 +45,12 @@ var ErrCannotStart = errors.New("the service cannot start")
 // Refused is the placeholder that node.Schemas adds to the schemas of invalid kinds.
 type Refused interface{ Refusal() error }
 
+// Handled is the schema of a state, as node.Schemas returns it. It lists the original names of the kind's handlers.
+type Handled interface{ Handlers() []string }
+
+// HandlerLine begins the line of a handler in state.lock. Segue 0.6.0 and earlier read it as a comment.
+const HandlerLine = "# handler "
+
 // A Schema is one state, message or reply.
 type Schema struct {
 	Name   string            `json:"name"`

@@ -3,7 +3,8 @@
 //
 // For every version of every kind, the lock holds the shape and fingerprint, the release that
 // froze it, the note and ops of its step with their possible losses, and the hashes of its
-// fixtures. "segue state freeze" writes the file, and it is checked:
+// fixtures. It also lists the handlers, for [File.Warning]. "segue state freeze" writes the file,
+// and it is checked:
 //
 //   - in the service's tests, by package schematest, where any difference fails;
 //   - when a node starts, if node.Config.StateLock is set;

@@ -19,6 +19,8 @@ const FreezeTag = "segue_freeze"
 type File struct {
 	// Kinds are sorted by name.
 	Kinds []Kind
+
+	handlers []handler // empty in a lock of Segue 0.6.0 or earlier
 }
 
 // A Kind is the history of one state, message or reply.

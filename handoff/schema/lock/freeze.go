@@ -66,6 +66,8 @@ func (f *File) Freeze(r Release) (*File, error) {
 		return nil, err
 	}
 
+	next.handlers = f.freezeHandlers(r)
+
 	return &next, nil
 }
 

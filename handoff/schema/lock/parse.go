@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/stateprobe"
 	"github.com/segue-cluster/segue/internal/text/input"
 )
 
@@ -22,6 +23,10 @@ func Parse(text string) (*File, error) {
 	for p.next < len(p.lines) {
 		line := strings.TrimSpace(p.lines[p.next])
 		p.next++
+
+		if rest, ok := strings.CutPrefix(line, stateprobe.HandlerLine); ok {
+			p.file.parseHandler(rest)
+		}
 
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue

@@ -22,6 +22,10 @@ func (f *File) String() string {
 
 	b.WriteString(preface)
 
+	for _, h := range f.handlers {
+		fmt.Fprintln(&b, h)
+	}
+
 	for i := range f.Kinds {
 		k := &f.Kinds[i]
 		if k.gone() {

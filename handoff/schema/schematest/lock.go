@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -88,11 +89,26 @@ func syncFiles(dir, self string, r lock.Release) error {
 		return err
 	}
 
+	guardPath := filepath.Join(dir, guardName)
+
 	return errors.Join(
-		upToDate(path, next.String()),
+		upToDate(path, asWritten(path, next.String(), stateprobe.HandlerLine)),
 		upToDate(filepath.Join(dir, lock.PageName), next.Page()),
-		upToDate(filepath.Join(dir, guardName), guard),
+		upToDate(guardPath, asWritten(guardPath, guard, lineDirective)),
 	)
+}
+
+// asWritten removes the lines with a prefix from want, if the file has none and is not being updated. Segue 0.6.0 wrote no
+// such lines, and an upgrade of Segue must not fail a service's tests.
+func asWritten(path, want, prefix string) string {
+	have, _ := os.ReadFile(path) // upToDate reports an error
+	if updating() || strings.Contains(string(have), "\n"+prefix) {
+		return want
+	}
+
+	lines := slices.Collect(strings.Lines(want))
+
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, prefix) }), "")
 }
 
 // upToDate returns an error if a file's content differs from want. With UPDATE_GOLDEN=1, it updates the file

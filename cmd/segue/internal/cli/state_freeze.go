@@ -32,12 +32,14 @@ func newStateFreeze(a *app) *cobra.Command {
 		Use:   "freeze [PACKAGE...]",
 		Short: "Record new schema versions in state.lock",
 		Long: "Record new schema versions in state.lock, and write their fixtures, state.md and state_guard.go.\n" +
-			"Versions frozen by an earlier release never change. If a node would refuse the kinds, no file changes.\n\n" +
+			"Versions frozen by an earlier release never change. If a node would refuse the kinds, no file changes.\n" +
+			"It warns if the release both adds something and removes a handler.\n\n" +
 			"This runs the tests that match --run in the given packages (default: the current directory). One of\n" +
 			"them must call schematest.Lock.\n\n" +
 			"With --write, it first edits the source: it raises the versions of changed types, and adds steps for\n" +
 			"added, dropped, renamed and widened fields. It asks whether a field was renamed; without a terminal,\n" +
-			"answer with --rename or --drop. If a step cannot be written, no file changes.",
+			"answer with --rename or --drop. It marks the new fields of a message with node.MustUnderstand, unless a\n" +
+			"timer uses the message. If a step cannot be written, no file changes.",
 		Example: "  segue state freeze\n  segue state freeze ./internal/shop\n  segue state freeze --write --rename page.Visits=Views",
 		RunE: func(cmd *cobra.Command, packages []string) error {
 			for _, p := range packages {
@@ -101,7 +103,7 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 		return err
 	}
 
-	before, err := frozenIn(dirs)
+	before, _, err := frozenIn(dirs)
 	if err != nil {
 		return err
 	}
@@ -109,7 +111,7 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 	out, failed := goCommand(ctx, a.Err,
 		append([]string{"test", "-vet=off", "-count=1", "-tags", lock.FreezeTag, "-run", tests}, packages...)...)
 
-	after, err := frozenIn(dirs)
+	after, warnings, err := frozenIn(dirs)
 	if err != nil {
 		return errors.Join(failed, err)
 	}
@@ -121,6 +123,10 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 			a.Notef("version %d of kind %q has changed within release %s. If that release has shipped, restore %s and raise "+
 				"both the release and the version: its nodes cannot hand state to this build", v.Version, v.Kind, v.Since, lock.Name)
 		}
+	}
+
+	for _, w := range warnings {
+		a.Notef("warning: %s", w)
 	}
 
 	switch {
@@ -156,9 +162,9 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 	})
 }
 
-// frozenIn returns all versions in the lock files of dirs, which has one directory per line.
-func frozenIn(dirs string) ([]frozenVersion, error) {
-	all := []frozenVersion{}
+// frozenIn returns all versions in the lock files of dirs, which has one directory per line, and the files' warnings.
+func frozenIn(dirs string) (all []frozenVersion, warnings []string, err error) {
+	all = []frozenVersion{}
 
 	for dir := range strings.Lines(dirs) {
 		path := filepath.Join(strings.TrimSpace(dir), lock.Name)
@@ -168,7 +174,11 @@ func frozenIn(dirs string) ([]frozenVersion, error) {
 
 		f, err := readLock(path)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+
+		if w := f.Warning(); w != "" {
+			warnings = append(warnings, w)
 		}
 
 		for _, k := range f.Kinds {
@@ -178,7 +188,7 @@ func frozenIn(dirs string) ([]frozenVersion, error) {
 		}
 	}
 
-	return all, nil
+	return all, warnings, nil
 }
 
 // goCommand runs the go command and returns its output, which it also copies to show. If show is nil, stderr

@@ -114,7 +114,7 @@ func TestStateOfAService(t *testing.T) {
 
 	replace(t, filepath.Join(dir, "shop_test.go"), `"1.0.0"`, `"1.0.1"`)
 	replace(t, filepath.Join(dir, "shop.go"), "Items []string", "Items []string\n\tOwner string")
-	run(1, "cannot convert x", "go", "build", ".")
+	run(1, `(a type has changed; run "segue state freeze --write"):17:5: cannot convert x`, "go", "build", ".")
 	segue(1, `add schema.Add("Owner", "")`, "state", "freeze")
 
 	replace(t, filepath.Join(dir, "shop.go"), `"cart", 1`, `"cart", 2, schema.Lens(1, "Carts have owners.", schema.Add("Owner", ""))`)

@@ -56,17 +56,15 @@ func TestState(t *testing.T) {
 }
 `
 
-func TestFreezeWritesSteps(t *testing.T) {
-	t.Parallel()
+// freezer returns a function that runs "segue state freeze" in a module, checks its result, and returns the source.
+func freezer(t *testing.T, source string) func(code int, want string, args ...string) string {
+	t.Helper()
 
-	dir := module(t)
-	source, test := filepath.Join(dir, "shop.go"), filepath.Join(dir, "shop_test.go")
-
-	freeze := func(code int, want string, args ...string) string {
+	return func(code int, want string, args ...string) string {
 		t.Helper()
 
 		cmd := exec.CommandContext(t.Context(), "segue", append([]string{"state", "freeze"}, args...)...)
-		cmd.Dir = dir
+		cmd.Dir = filepath.Dir(source)
 
 		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
 			t.Fatalf("freeze %v: %v, want code %d with %q in\n%s", args, err, code, want, out)
@@ -79,6 +77,24 @@ func TestFreezeWritesSteps(t *testing.T) {
 
 		return string(text)
 	}
+}
+
+func requireCounts(t *testing.T, source string, counts map[string]int) {
+	t.Helper()
+
+	for want, count := range counts {
+		if strings.Count(source, want) != count {
+			t.Errorf("want %s %d times in\n%s", want, count, source)
+		}
+	}
+}
+
+func TestFreezeWritesSteps(t *testing.T) {
+	t.Parallel()
+
+	dir := module(t)
+	source, test := filepath.Join(dir, "shop.go"), filepath.Join(dir, "shop_test.go")
+	freeze := freezer(t, source)
 
 	write(t, source, poll)
 	write(t, test, pollTest)
@@ -95,15 +111,80 @@ func TestFreezeWritesSteps(t *testing.T) {
 
 	got := freeze(0, "room.reset.reply, room.vote.reply: version 2: Add Count.", "--write", "--rename", "room.Votes=Ballots")
 
-	for want, count := range map[string]int{
+	requireCounts(t, got, map[string]int{
 		`("room", 2,`: 1, `schema.Rename("Votes", "Ballots")`: 1, `schema.Widen[int32, int64]("Ballots")`: 1,
-		"node.MessageSteps(": 1, `schema.Drop("Points", int64(0))`: 1, `schema.Add("Note", "")`: 1,
-		"node.ReplySteps(tallyStep1)": 2, `schema.Add("Count", int64(0))`: 1,
-	} {
-		if strings.Count(got, want) != count {
-			t.Errorf("want %s %d times in\n%s", want, count, got)
-		}
+		"node.MessageSteps(": 1, `schema.Drop("Points", int64(0))`: 1, `schema.Add("Note", "")`: 1, `node.MustUnderstand("Note")`: 1,
+		"node.ReplySteps(": 0, "func (tally) Steps() schema.Steps[tally]": 1, `schema.Add("Count", int64(0))`: 1,
+	})
+
+	// The next release extends the method and the mark, and replaces a handler.
+	write(t, source, strings.NewReplacer(
+		"Note string", "Remark string; Weight int64", "Sum, Count int64", "Sum, Count, Max int64", `"reset"`, `"clear"`).Replace(got))
+	replace(t, test, "1.0.1", "1.0.2")
+
+	got = freeze(0, "warning: release 1.0.2 adds room.clear and removes room.reset", "--write", "--rename", "vote.Note=Remark")
+	requireCounts(t, got, map[string]int{
+		"node.MustUnderstand(": 1, `node.MustUnderstand("Remark", "Weight")`: 1,
+		"node.ReplySteps(": 0, "Steps() schema.Steps[tally]": 1, `schema.Add("Max", int64(0))`: 1,
+	})
+}
+
+// orders has a message that two handlers share, one of a timer, and one with a marked field.
+const orders = `package main
+
+import (
+	"time"
+
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+)
+
+type (
+	room  struct{ Votes int32 }
+	line  struct{ Item string }
+	order struct {
+		Lines []line
 	}
+	tick struct{ Round int }
+	hint struct{ Text, Tone string }
+)
+
+var (
+	Room = schema.MustDefine[room]("room", 1)
+	Tick = node.Declare[tick, struct{}](Room, "tick")
+	Hint = node.Declare[hint, struct{}](Room, "hint",
+		node.MessageSteps(schema.Lens(1, "Add Tone.", schema.Add("Tone", ""))), node.MustUnderstand("Tone"))
+)
+
+func kind() node.Kind {
+	return node.NewKind(Room, Tick.On(handle), Hint.On(handle), node.On("order", handle[order]), node.On("quote", handle[order]))
+}
+
+func handle[M any](t *node.Turn, r *room, _ M) (struct{}, error) {
+	return struct{}{}, Tick.After(t, r, "tick", time.Hour, tick{})
+}
+
+func main() {}
+`
+
+func TestFreezeMarksNewFields(t *testing.T) {
+	t.Parallel()
+
+	dir := module(t)
+	source, test := filepath.Join(dir, "shop.go"), filepath.Join(dir, "shop_test.go")
+	freeze := freezer(t, source)
+
+	write(t, source, orders)
+	write(t, test, strings.Replace(pollTest, "package shop", "package main", 1))
+	freeze(0, "room.order")
+
+	write(t, source, strings.NewReplacer("Item string", "Item, Size string", "Lines []line", "Lines []line; Rush bool `msgpack:\"r\"`",
+		"Round int", "Round, Tries int", "Text, Tone string", "Text string").Replace(orders))
+	replace(t, test, "1.0.0", "1.0.1")
+
+	requireCounts(t, freeze(0, "room.tick is the message of a timer", "--write"), map[string]int{
+		"node.MustUnderstand(": 2, `node.MustUnderstand("Lines", "Rush")`: 2, "Steps() schema.Steps[order]": 1,
+	})
 }
 
 func TestFreezeRefusesInvalidKinds(t *testing.T) {

@@ -35,6 +35,7 @@ type change struct {
 	stateprobe.Schema
 
 	report       *stateprobe.Report
+	frozen       map[string][]lock.Version // the report's lock, by schema name
 	older, newer schema.Shape
 	since        string // the release that recorded the shape older in state.lock
 }
@@ -124,6 +125,10 @@ func Write(ctx context.Context, o Options) error {
 func (o *Options) summarize(steps []*step, files []file) {
 	for _, s := range steps {
 		o.Notef("%s: version %d: %s", strings.Join(s.schemas(), ", "), s.from()+1, s.note())
+
+		for _, why := range s.unmarked {
+			o.Notef("%s, so its new fields get no node.MustUnderstand; an owner on the old release ignores them", why)
+		}
 	}
 
 	for _, f := range files {
@@ -142,14 +147,19 @@ func changesIn(reports []stateprobe.Report) ([]change, error) {
 	for i := range reports {
 		r := &reports[i]
 
-		frozen, err := frozenHeads(filepath.Join(r.Dir, lock.Name))
+		frozen, err := frozenVersions(filepath.Join(r.Dir, lock.Name))
 		if err != nil {
 			return nil, err
 		}
 
 		for _, s := range r.Schemas {
-			head, ok := frozen[s.Name]
-			if !ok || uint32(head.Version) != s.Head || head.Shape.String() == s.Shapes[s.Head] {
+			versions := frozen[s.Name]
+			if len(versions) == 0 {
+				continue
+			}
+
+			head := versions[len(versions)-1]
+			if uint32(head.Version) != s.Head || head.Shape.String() == s.Shapes[s.Head] {
 				continue
 			}
 
@@ -158,7 +168,7 @@ func changesIn(reports []stateprobe.Report) ([]change, error) {
 				return nil, fmt.Errorf("%s: %w", s.Name, err)
 			}
 
-			changes = append(changes, change{Schema: s, report: r, older: head.Shape, newer: newer, since: head.Since})
+			changes = append(changes, change{Schema: s, report: r, frozen: frozen, older: head.Shape, newer: newer, since: head.Since})
 		}
 	}
 
@@ -167,13 +177,13 @@ func changesIn(reports []stateprobe.Report) ([]change, error) {
 	return changes, nil
 }
 
-// frozenHeads returns the last version of each schema in a lock, which may be missing or empty.
-func frozenHeads(path string) (map[string]lock.Version, error) {
-	heads := map[string]lock.Version{}
+// frozenVersions returns the versions of each schema in a lock, which may be missing or empty.
+func frozenVersions(path string) (map[string][]lock.Version, error) {
+	versions := map[string][]lock.Version{}
 
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(text) == 0) {
-		return heads, nil
+		return versions, nil
 	}
 
 	if err != nil {
@@ -186,12 +196,10 @@ func frozenHeads(path string) (map[string]lock.Version, error) {
 	}
 
 	for _, k := range f.Kinds {
-		if n := len(k.Versions); n > 0 {
-			heads[k.Name] = k.Versions[n-1]
-		}
+		versions[k.Name] = k.Versions
 	}
 
-	return heads, nil
+	return versions, nil
 }
 
 // probe runs the tests that call schematest.Lock, and returns the schemas that they report. The given files are
@@ -288,7 +296,8 @@ func (c *change) verify(after *stateprobe.Report, all []change) error {
 		owner, _, _ := strings.Cut(s.Name, ".")
 		changed := slices.ContainsFunc(all, func(o change) bool { return o.Name == s.Name || o.Name == owner+".value" })
 
-		if before := schemaNamed(c.report, s.Name); !changed && before.Head != s.Head {
+		// A new handler takes the steps of its type.
+		if before := schemaNamed(c.report, s.Name); !changed && c.frozen[s.Name] != nil && before.Head != s.Head {
 			return fmt.Errorf("%s shares its version or steps with a changed schema, but has not changed", s.Name)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 
 // A step leads from the frozen shape of one Go type to its present shape.
 type step struct {
-	changes []change // the changed schemas that use this step
-	ops     []op
+	changes  []change // the changed schemas that use this step
+	ops      []op
+	unmarked []string // why the added fields of some messages get no node.MustUnderstand
 }
 
 // An op describes a call to generate. Its name is that of a function in package schema, such as Add or Rename.

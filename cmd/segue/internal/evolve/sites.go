@@ -27,7 +27,7 @@ type form struct {
 	// The positions of the state, message and reply types among the function's type arguments. Functions that
 	// declare a handler use all three; Define and MustDefine use only state.
 	state, message, reply int
-	handler               bool
+	handler, stream       bool
 	suffix                string // appended to the name argument to form the schema's name
 }
 
@@ -41,7 +41,7 @@ var forms = map[string]form{
 	nodePath + ".Declare":      {name: 1, fixed: 2, handler: true, reply: 1, state: 2},
 	nodePath + ".DeclareQuery": {name: 1, fixed: 2, handler: true, reply: 1, state: 2},
 
-	nodePath + ".DeclareStream": {name: 1, fixed: 2, handler: true, state: 1},
+	nodePath + ".DeclareStream": {name: 1, fixed: 2, handler: true, stream: true, state: 1},
 }
 
 // A site is a call that declares schemas.
@@ -80,7 +80,7 @@ func loadSource(ctx context.Context, patterns []string) (*source, error) {
 		return nil, fmt.Errorf("load packages: %w", err)
 	}
 
-	src := &source{drafts: map[string]*draft{}}
+	src := &source{packages: loaded, drafts: map[string]*draft{}}
 
 	for _, p := range loaded {
 		if len(p.Errors) > 0 {
@@ -88,6 +88,7 @@ func loadSource(ctx context.Context, patterns []string) (*source, error) {
 		}
 
 		src.sites = append(src.sites, sitesIn(p)...)
+		src.timers = append(src.timers, timerTypes(p)...)
 	}
 
 	return src, nil

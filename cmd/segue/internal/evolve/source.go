@@ -18,13 +18,18 @@ import (
 
 	"golang.org/x/tools/go/ast/astutil"
 	"golang.org/x/tools/go/packages"
+
+	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
 // A source is the code of a service, with pending edits.
 type source struct {
-	sites  []*site
-	drafts map[string]*draft // by path
-	names  []string          // names of the added variables
+	packages []*packages.Package
+	sites    []*site
+	timers   []string          // the message types of timers
+	drafts   map[string]*draft // by path
+	names    []string          // names of the added variables
+	methods  []stateprobe.Type // the types that get a method Steps
 }
 
 // A draft holds the pending edits of one file.
@@ -48,6 +53,9 @@ type slot struct {
 	end    token.Pos // of the closing bracket
 	spread bool      // last is a slice that is passed with "..."
 	option string    // function of package node to wrap the step in, such as MessageSteps, or ""
+
+	inMethod bool   // the list is the result of a type's method Steps
+	receiver string // set if that method is yet to be declared, at end
 }
 
 func fileAt(p *packages.Package, pos token.Pos) *ast.File {
@@ -86,31 +94,38 @@ func (src *source) addStep(s *step) error {
 		}
 	}
 
-	for _, p := range packagesOf(slots) {
-		if err := src.fill(s, slices.DeleteFunc(slices.Clone(slots), func(slot slot) bool { return slot.pkg != p })); err != nil {
+	for _, group := range grouped(src.shareSlots(s, slots)) {
+		if err := src.fill(s, group); err != nil {
 			return err
 		}
 	}
 
+	src.mark(s)
+
 	return nil
 }
 
-func packagesOf(slots []slot) []*packages.Package {
-	var list []*packages.Package
-
-	for _, slot := range slots {
-		if !slices.Contains(list, slot.pkg) {
-			list = append(list, slot.pkg)
+// grouped divides slots into those that can share a variable: the slots of one package, except for a method Steps,
+// which may run before the variable is initialized.
+func grouped(slots []slot) (groups [][]slot) {
+	for _, at := range slots {
+		i := slices.IndexFunc(groups, func(g []slot) bool { return g[0].pkg == at.pkg && g[0].inMethod == at.inMethod })
+		if i < 0 {
+			groups = append(groups, []slot{at})
+		} else {
+			groups[i] = append(groups[i], at)
 		}
 	}
 
-	return list
+	return groups
 }
 
 // slotsOf returns the slots that must receive the step of c. If the declaring call has a version argument, as
 // schema.Define does, slotsOf also raises that version.
 func (src *source) slotsOf(c *change) ([]slot, error) {
 	var slots []slot
+
+	inMethod, hasMethod := src.methodSlot(c.Type)
 
 	for _, s := range src.sites {
 		option, ok := s.declares(c)
@@ -124,6 +139,8 @@ func (src *source) slotsOf(c *change) ([]slot, error) {
 			slots = append(slots, s.slotIn(s.call, ""))
 		case steps != nil:
 			slots = append(slots, s.slotIn(steps, ""))
+		case hasMethod:
+			slots = append(slots, inMethod)
 		case c.Head == 1:
 			slots = append(slots, s.slotIn(s.call, option))
 		default:
@@ -230,6 +247,8 @@ func (d *draft) extend(at slot, text string) {
 	line := func(pos token.Pos) int { return d.pkg.Fset.PositionFor(pos, false).Line }
 
 	switch {
+	case at.receiver != "":
+		d.declareSteps(at, text)
 	case at.last == nil:
 		d.add(edit{at.end, at.end, "\n" + text + ",\n"})
 	case at.spread:

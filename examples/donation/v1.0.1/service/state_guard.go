@@ -11,6 +11,7 @@ import ledger "github.com/segue-cluster/segue/examples/donation/ledger"
 // says what changed, then run "segue state freeze". If only the name of a type or
 // the order of its fields is new, run that alone.
 
+//line state_guard.go (a type has changed; run "segue state freeze --write"):15:1
 func _(x *campaign) {
 	_ = (*struct {
 		Title     string
