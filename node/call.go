@@ -109,7 +109,7 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 
 	q.Identify(once)
 	q.Callers = parent.Callers
-	parent.Handler.NoteCallee(h)
+	parent.Handler.NoteNestedCall(h)
 	// Inline lets the handler run on this goroutine. That is ruled out if the caller is itself a handler, whose
 	// turn the called handler could otherwise block, or end with runtime.Goexit.
 	q.Inline = h.NonBlocking && parent.Callers == ""

@@ -9,6 +9,7 @@ import (
 // usage records how a node's code uses one handler. Only the handlers of a [Set] have it.
 type usage struct {
 	first, last atomic.Int64 // calls, in Unix seconds
+	waits       atomic.Bool  // for a call
 	callees     atomic.Pointer[[]*Handler]
 }
 
@@ -36,6 +37,18 @@ func (h *Handler) InUse(since time.Time) bool {
 
 	return last >= since.Unix() && last-h.usage.first.Load() >= burst
 }
+
+// NoteNestedCall is [Handler.NoteCallee] for a call.
+func (h *Handler) NoteNestedCall(callee *Handler) {
+	h.NoteCallee(callee)
+
+	if h != nil && !h.Waits() {
+		h.usage.waits.Store(true)
+	}
+}
+
+// Waits reports whether the handler has called a process.
+func (h *Handler) Waits() bool { return h.usage.waits.Load() }
 
 // NoteCallee records that the handler, which may be nil, has called or sent to another.
 func (h *Handler) NoteCallee(callee *Handler) {

@@ -33,7 +33,7 @@ type Counter struct {
 	succeeded          *percpu.Values[byShard[atomic.Uint64]]
 	details            byShard[atomic.Pointer[details]]
 	clients            atomic.Pointer[[ClientGroups]tally] // nil for a handler
-	lasting            atomic.Bool
+	lasting, calls     atomic.Bool
 	route              atomic.Pointer[string]
 	failure, rejection atomic.Pointer[string]
 	panics, hangs      atomic.Uint64
@@ -72,6 +72,9 @@ func (c *Counter) Request(group segue.ShardID, client uint64, o Outcome, text *s
 
 // Lasts notes that the entry point keeps connections open, which a rollout makes their clients open again.
 func (c *Counter) Lasts() { c.lasting.Store(true) }
+
+// Calls notes that the handler waits for other processes.
+func (c *Counter) Calls() { c.calls.Store(true) }
 
 // ServedBy notes the pattern of the route that serves an RPC method. The first one is kept.
 func (c *Counter) ServedBy(route string) {
@@ -134,6 +137,7 @@ func (c *Counter) Read() Runs {
 
 	r := Runs{
 		Shards: s, Lasting: c.lasting.Load(), Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults(),
+		Calls: c.calls.Load(),
 	}
 
 	if route := c.route.Load(); route != nil {

@@ -149,6 +149,7 @@ func (s Shards) Total() (sum Counts) {
 type Runs struct {
 	Shards, Clients    Shards // Clients has no durations
 	Lasting            bool   // see [Counter.Lasts]
+	Calls              bool   // see [Counter.Calls]
 	Route              string // see [Counter.ServedBy]
 	Failure, Rejection string
 	Faults             Faults
@@ -173,7 +174,7 @@ func (r Reading) AddIncrease(earlier, later Reading) {
 
 		sum.Shards = increase.Plus(sum.Shards)
 		sum.Clients = now.Clients.Since(earlier[name].Clients).Plus(sum.Clients)
-		sum.Lasting = sum.Lasting || now.Lasting
+		sum.Lasting, sum.Calls = sum.Lasting || now.Lasting, sum.Calls || now.Calls
 		sum.Route = cmp.Or(sum.Route, now.Route)
 		sum.Faults = sum.Faults.plus(now.Faults.since(earlier[name].Faults))
 		r[name] = sum

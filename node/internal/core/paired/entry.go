@@ -14,6 +14,7 @@ type entry struct {
 	oldFaults, faults  Faults // on the old release since its nodes started, and on the new release
 	failure, rejection string
 	lasting            bool // see [Counter.Lasts]
+	calls              bool // on the new release; see [Counter.Calls]
 
 	control   Counts // all runs on the old release during the rollout
 	settled   Shards // the runs on the new release in settled samples; see [Stage]
@@ -44,7 +45,7 @@ func (e *entry) advance(former, next Runs, settled bool) {
 	e.byClient.advance(former.Clients, next.Clients)
 	e.oldFaults, e.faults = e.oldFaults.plus(former.Faults), e.faults.plus(next.Faults)
 	e.failure, e.rejection = cmp.Or(next.Failure, e.failure), cmp.Or(next.Rejection, e.rejection)
-	e.lasting = e.lasting || former.Lasting || next.Lasting
+	e.lasting, e.calls = e.lasting || former.Lasting || next.Lasting, e.calls || next.Calls
 	e.route = cmp.Or(e.route, former.Route, next.Route)
 	e.control = e.control.plus(former.Shards.Total(), 1)
 

@@ -10,7 +10,7 @@ const (
 	minSlow   = time.Millisecond // shorter runs never count as slow
 	slowShare = 0.01             // the tolerated rise in the share of slow runs
 
-	// The duration of a client's request includes the calls that it makes, to which a rollout adds network round trips.
+	// The duration of a request or handler includes the calls that it makes, to which a rollout or a feature adds network round trips.
 	minSlowRoute   = 20 * time.Millisecond
 	slowRouteShare = 0.1
 	routeHops      = 4 // waits for a CPU in one request
@@ -43,7 +43,7 @@ func slowdowns(factor int, least time.Duration, share float64, cpu Contention) (
 }
 
 // Latency finds the handlers with a latency percentile, up to the 99th, that has grown by more than factor. For other
-// entry points, it looks up to the 90th. The factor must be a power of two.
+// entry points, and handlers that call processes, it looks up to the 90th. The factor must be a power of two.
 func (c *Comparison) Latency(factor int, cpu Contention) Findings {
 	ofHandlers := slowdowns(factor, minSlow, slowShare, cpu)
 	ofRequests := slowdowns(factor, minSlowRoute, slowRouteShare, Contention{Most: routeHops * cpu.Most, Tail: routeHops * cpu.Tail})
@@ -51,7 +51,7 @@ func (c *Comparison) Latency(factor int, cpu Contention) Findings {
 
 	return c.findings(func(e *entry, env surroundings) Finding {
 		measures := ofRequests
-		if e.class == Handler {
+		if e.class == Handler && !e.calls {
 			measures = ofHandlers
 		}
 

@@ -69,6 +69,14 @@ func (s *Stats) noteUnserved(shard segue.ShardID, addr segue.Address, message st
 func (s *Stats) ShardCounters() map[string]*paired.Counter {
 	s.countHangs()
 
+	for _, k := range s.kinds {
+		for _, m := range k.Handlers {
+			if m.Waits() {
+				s.runs[m.ID].byShard.Calls()
+			}
+		}
+	}
+
 	all := s.counters()
 
 	s.extra.mu.Lock()

@@ -58,6 +58,7 @@ type packedRuns struct {
 	Clients   []byte         `msgpack:"c,omitempty"`
 	Lasting   bool           `msgpack:"l,omitempty"`
 	Route     string         `msgpack:"p,omitempty"`
+	Calls     bool           `msgpack:"w,omitempty"`
 }
 
 // OpRuns is answered by [Evaluator.ServeRuns].
@@ -134,7 +135,7 @@ func pack(name string, r paired.Runs, detailed bool) packedRuns {
 
 	return packedRuns{
 		Name: name, Shards: r.Shards.Pack(), Clients: r.Clients.Pack(),
-		Failure: r.Failure, Rejection: r.Rejection, Faults: &r.Faults, Lasting: r.Lasting, Route: r.Route,
+		Failure: r.Failure, Rejection: r.Rejection, Faults: &r.Faults, Lasting: r.Lasting, Route: r.Route, Calls: r.Calls,
 	}
 }
 
@@ -147,7 +148,7 @@ func (p *packedRuns) unpack(detailed bool) (paired.Runs, error) {
 	}
 
 	return paired.Runs{
-		Shards: shards, Clients: clients, Route: p.Route,
+		Shards: shards, Clients: clients, Route: p.Route, Calls: p.Calls,
 		Failure: p.Failure, Rejection: p.Rejection, Faults: *cmp.Or(p.Faults, &paired.Faults{}), Lasting: p.Lasting,
 	}, cmp.Or(badShards, badClients)
 }
