@@ -111,7 +111,7 @@ func tutorialScript(t *testing.T, page string) (script string, outputs []string)
 // withDefaultAddrs spells out the addresses that the tutorial leaves to defaults, so that they can be replaced.
 func withDefaultAddrs(page string) string {
 	return strings.NewReplacer(
-		"go install tool\n", "go install tool\nexport SEGUE_ADDR=127.0.0.1:7950\n",
+		"go install tool\n", "go install tool\nexport SEGUE_ADDR=127.0.0.1:7950 HTTP_ADDR=127.0.0.1:8080\n",
 		"segue dev &", "segue dev -- --admin 127.0.0.1:7950 --gateway 127.0.0.1:7980 &",
 		"./pages-1.0.0 ", "./pages-1.0.0 --bind 127.0.0.1:7946 --data 127.0.0.1:7947 --admin 127.0.0.1:7950 ",
 		"./pages-1.1.0 ", "./pages-1.1.0 --data 127.0.0.1:7957 ",
