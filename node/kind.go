@@ -239,7 +239,7 @@ func RenamedFrom(names ...string) MessageOption {
 
 // MustUnderstand marks fields of the message, by their Go names, that an owner on an older release must not
 // ignore. If converting the message for that owner with [MessageSteps] would lose the value of such a field, a
-// call fails with [segue.ErrNotYetServed] before it runs, and a sent message waits. No value is lost if the field
+// call that no rollout can serve fails with [segue.ErrNotYetServed] before it runs, and a sent message waits. No value is lost if the field
 // holds the default that its step fills in for older messages.
 func MustUnderstand(fields ...string) MessageOption {
 	return func(e *evolution) { e.critical = append(e.critical, fields...) }
