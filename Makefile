@@ -19,7 +19,7 @@ UNOPTIMIZED := -N -l -dwarf=false
 # Simulations that the race detector is spared: others run the same code.
 LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The tests behind the tag "programs".
-PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|FreezeRefusesInvalidKinds|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|ComposeKeepsAChosenDurability|Script\w+)$$
+PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|FreezeMarksNewFields|FreezeRefusesInvalidKinds|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|ComposeKeepsAChosenDurability|Script\w+)$$
 # The packages with tests behind the tag "scenarios".
 SCENARIOS := ./test/... ./node ./node/internal/core/memlimit ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
 # The tests of "make explore", "make powerloss" and "make endurance".
