@@ -11,7 +11,7 @@ import (
 type (
 	scoreboard   struct{ Log node.EventLog[steppedScore] }
 	steppedScore struct{ Sum, Count int }
-	// rankedScore has the method Steps only by embedding.
+	// A rankedScore has the method Steps only by embedding.
 	rankedScore struct {
 		steppedScore
 

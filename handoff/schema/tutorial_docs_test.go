@@ -99,3 +99,15 @@ func back[V any](t *testing.T, p *parcel, v schema.Version) V {
 
 	return *must[*V](t)(schema.MustDefine[V]("parcel", v).Load(must[[]byte](t)(Parcel.Save(p, v)), v))
 }
+
+type tally struct{ Sum, Count int }
+
+func (tally) Steps() schema.Steps[tally] {
+	return schema.Steps[tally]{schema.Lens(1, "Add Count.", schema.Add("Count", 0))}
+}
+
+func TestTutorialStepsOfAType(t *testing.T) {
+	if _, err := schema.Define[tally]("room.vote.reply", 2, tally{}.Steps()...); err != nil {
+		t.Error(err)
+	}
+}

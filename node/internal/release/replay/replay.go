@@ -45,7 +45,7 @@ type Replay struct {
 }
 
 // Scope returns the scope of the replay on a process, whose record is nil if the replay creates it.
-func (t *Replay) Scope(addr segue.Address, record *handoff.Record, shared func(kind, handler string) bool) *answers.Scope {
+func (t *Replay) Scope(addr segue.Address, record *handoff.Record, shared func(kindName, handler string) bool) *answers.Scope {
 	s := &answers.Scope{Shared: shared, Kind: addr.Kind, Fired: t.Timer}
 	if record != nil {
 		s.Timers = record.Timers
