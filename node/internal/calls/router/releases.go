@@ -87,6 +87,8 @@ func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (
 		// The owner forwards the request, or refuses it until its process has moved. The whole shard may take longer, or wait
 		// for the turn that makes this call. Segue 0.6.0 would run a request whose fields it lacks.
 		case p == ahead.Moving && (n == needsHandler || (q.Handler != nil && offer.Steps != nil)):
+			q.early = true
+
 			return q.Body, nil
 		case p != ahead.Stays:
 			return handoff.Body{}, fmt.Errorf("%s: %w", q.Addr, errAwaitsShard)
@@ -177,7 +179,7 @@ func (rt *Router) refused(ctx context.Context, q *Request, o *pending.Outcome) e
 	k := rt.Kinds[q.Addr.Kind]
 
 	switch {
-	case n != needsNothing && rt.prospect(ctx, q, needsHandler) != ahead.Stays:
+	case q.early, n != needsNothing && rt.prospect(ctx, q, needsHandler) != ahead.Stays: // the move may have been aborted
 		return fmt.Errorf("%s: %w", q.Addr, errAwaitsShard)
 	case undefined && k != nil && k.Handlers[q.Body.Name] != nil:
 		return fmt.Errorf("%s: the owner's release does not define it: %w", q.Addr, segue.ErrNotYetServed)

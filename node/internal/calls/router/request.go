@@ -62,6 +62,7 @@ type Request struct {
 	Query  *Request
 
 	asked segue.NodeID // the owner of the latest attempt; zero for a quarantined process
+	early bool         // that attempt was meant for the release to which its shard was moving
 
 	Sender  segue.Address // set for a message between processes
 	Callers string        // the processes whose handlers wait for this request; see [handoff.Request]
