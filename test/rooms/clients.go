@@ -31,6 +31,7 @@ const (
 type clients struct {
 	http     *http.Client
 	backends atomic.Pointer[[]string]
+	shouts   atomic.Int64 // uses of the feature
 
 	mu           sync.Mutex // guards the fields below
 	acknowledged [roomCount][]string
@@ -118,7 +119,11 @@ func (c *clients) note(ctx context.Context, err error) {
 }
 
 func (c *clients) say(ctx context.Context, user, room int, id string) {
-	_, err := fleet.Post(ctx, c.http, c.url(room, "/lines?id="+id), "", "X-Forwarded-For", addressOf(user))
+	c.write(ctx, user, room, "/lines", id)
+}
+
+func (c *clients) write(ctx context.Context, user, room int, path, id string) {
+	_, err := fleet.Post(ctx, c.http, c.url(room, path+"?id="+id), "", "X-Forwarded-For", addressOf(user))
 	if err == nil {
 		c.locked(func() { c.acknowledged[room] = append(c.acknowledged[room], id) })
 	}

@@ -28,17 +28,21 @@ const (
 
 func TestMain(m *testing.M) { fleettest.Main(m, nil) }
 
-func TestFullSurge(t *testing.T) { try(t, replicas, rooms.Faults()) }
+func TestFullSurge(t *testing.T) { try(t, rooms.Try, replicas, rooms.Faults()) }
 
-func TestOneNodeAtATime(t *testing.T) { try(t, 1, rooms.ClientFaults()) }
+func TestOneNodeAtATime(t *testing.T) { try(t, rooms.Try, 1, rooms.ClientFaults()) }
+
+func TestWithFeature(t *testing.T) {
+	try(t, rooms.TryWithFeature, replicas, append(rooms.FeatureFaults(), rooms.Faults()...))
+}
 
 // try deploys a release for each fault. The releases run one after the other, because the gates measure time and CPU.
-func try(t *testing.T, surge int, faults []rooms.Fault) {
+func try(t *testing.T, trial func(context.Context, rooms.Platform, rooms.Fault) (string, error), surge int, faults []rooms.Fault) {
 	t.Helper()
 
 	for _, fault := range append(faults, rooms.None) {
 		t.Run(string(fault), func(t *testing.T) {
-			summary, err := rooms.Try(t.Context(), &deployment{t: t, fleet: fleettest.New(t), surge: surge}, fault)
+			summary, err := trial(t.Context(), &deployment{t: t, fleet: fleettest.New(t), surge: surge}, fault)
 			t.Log(summary)
 			fleettest.Must(t, err)
 		})

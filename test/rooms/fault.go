@@ -31,10 +31,19 @@ const (
 	BrokenRPC     Fault = "rpc"       // a method ends with the grpc-status INTERNAL
 )
 
+// These are faults of the feature that a release adds.
+const (
+	BrokenNewHandler Fault = "new-handler" // its handler returns an undeclared error
+	BrokenNewRoute   Fault = "new-route"   // its route answers with status 500
+)
+
+// FeatureFaults are those that only a release with [Release].Feature can have.
+func FeatureFaults() []Fault { return []Fault{BrokenNewHandler, BrokenNewRoute} }
+
 // ClientFaults are those that show only to clients of the service's own routes.
 func ClientFaults() []Fault { return []Fault{BrokenRoute, BrokenUpgrade, SocketPanic} }
 
-// Faults returns all faults.
+// Faults returns the faults that any release can have.
 func Faults() []Fault {
 	return append(ClientFaults(), RarePanic, Deadlock, MemoryLeak, GoroutineLeak, DescriptorLeak, BusyLoop, WrongConversion,
 		Lockout, UnexposedCall, MissingScript, RefusedLogin, LostRoute, EmptyPage, BrokenRPC)
@@ -60,17 +69,27 @@ var evidence = map[Fault]string{
 	LostRoute:       `errors: route POST /login was missing`,
 	EmptyPage:       `errors: route GET /.* empty`,
 	BrokenRPC:       `errors: rpc /rooms.Directory/List failed`,
+
+	BrokenNewHandler: `errors.*shout`,
+	BrokenNewRoute:   `errors: route POST /rooms/.*/shouts`,
 }
 
 // A Release is one deployment of the service.
 type Release struct {
 	Version string
 	Fault   Fault
+	Feature bool // it adds a button with a route and a handler, so shards move before clients
 }
 
 // Env returns the variables that select the release and shorten its rollout. All other settings are the shipped ones.
 func (r Release) Env() []string {
-	return []string{
+	env := []string{
 		"ROOMS_RELEASE=" + r.Version, "ROOMS_FAULT=" + string(r.Fault), "SEGUE_ROLLOUT_STAGE_TIME=15s", "SEGUE_ROLLOUT_BAKE=30s",
 	}
+
+	if r.Feature {
+		env = append(env, "ROOMS_FEATURE=on")
+	}
+
+	return env
 }

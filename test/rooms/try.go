@@ -39,10 +39,19 @@ type trial struct {
 // Try deploys a sound release and then one with a fault. It returns an error unless the second is rolled back for that
 // fault or, with [None], replaces the first. Every client must end on the release that remains, with all its writes.
 func Try(ctx context.Context, p Platform, fault Fault) (summary string, err error) {
+	return try(ctx, p, Release{Version: newVersion, Fault: fault})
+}
+
+// TryWithFeature is [Try] for a second release that also adds a feature.
+func TryWithFeature(ctx context.Context, p Platform, fault Fault) (summary string, err error) {
+	return try(ctx, p, Release{Version: newVersion, Fault: fault, Feature: true})
+}
+
+func try(ctx context.Context, p Platform, second Release) (summary string, err error) {
 	t := &trial{Platform: p, clients: newClients()}
 	defer t.clients.http.CloseIdleConnections()
 
-	p.Deploy(Release{oldVersion, None})
+	p.Deploy(Release{Version: oldVersion, Fault: None})
 
 	if err := t.until(ctx, "the first release runs", t.hasSettled); err != nil {
 		return "", err
@@ -55,12 +64,16 @@ func Try(ctx context.Context, p Platform, fault Fault) (summary string, err erro
 		return "", err
 	}
 
-	outcome, err := t.replace(ctx, fault)
+	outcome, err := t.replace(ctx, second)
 
 	stop()
 
 	if err != nil {
 		return outcome, err
+	}
+
+	if second.Feature && second.Fault == None && t.clients.shouts.Load() == 0 {
+		return outcome, errors.New("no client has used the feature")
 	}
 
 	writes := 0
@@ -85,10 +98,10 @@ func Try(ctx context.Context, p Platform, fault Fault) (summary string, err erro
 }
 
 // replace deploys the second release, and waits until the clients have followed the verdict.
-func (t *trial) replace(ctx context.Context, fault Fault) (outcome string, err error) {
-	began := time.Now()
+func (t *trial) replace(ctx context.Context, second Release) (outcome string, err error) {
+	began, fault := time.Now(), second.Fault
 
-	t.Deploy(Release{newVersion, fault})
+	t.Deploy(second)
 
 	var (
 		ro     admin.Rollout

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
-// visit uses the service's website, and sometimes logs in.
+// visit uses the service's website, with the button that its page may offer, and sometimes logs in.
 func (c *clients) visit(ctx context.Context, user, room int) {
 	site, from := c.origin(), []string{"X-Forwarded-For", addressOf(user)}
 
@@ -22,6 +22,10 @@ func (c *clients) visit(ctx context.Context, user, room int) {
 	}
 
 	c.note(ctx, err)
+
+	if button := page.Header.Get("Button"); button != "" {
+		c.write(ctx, user, room, button, fmt.Sprint("shout-", c.shouts.Add(1)))
+	}
 
 	if rand.N(3) == 0 {
 		_, err = fleet.Post(ctx, c.http, site+"/login", "", from...)

@@ -1,4 +1,4 @@
-// Command service is the chat service of package rooms. ROOMS_RELEASE and ROOMS_FAULT select its release.
+// Command service is the chat service of package rooms. ROOMS_RELEASE, ROOMS_FAULT and ROOMS_FEATURE select its release.
 package main
 
 import (
@@ -64,13 +64,19 @@ func define() *schema.Kind[room] {
 
 func main() {
 	// The kind is not Pure, so that the answers gate leaves its writes to the later gates.
-	kind := node.NewKind(state, node.Mirrors(1), say.On(onSay), vote.On(onVote),
+	options := []node.KindOption{
+		node.Mirrors(1), say.On(onSay), vote.On(onVote),
 		chat.In(func(r *room) *node.EventLog[line] { return &r.Chat }, node.Retention{Count: 20}),
 		read.On(func(_ *node.Turn, r *room, _ none) (transcript, error) {
 			return transcript{Lines: slices.Clone(r.Lines), Points: r.Points}, nil
-		}))
+		}),
+	}
 
-	node.Main(node.Service{App: "rooms", Release: release, Kinds: []node.Kind{kind}, Routes: routes})
+	if hasFeature {
+		options = append(options, shout.On(onShout))
+	}
+
+	node.Main(node.Service{App: "rooms", Release: release, Kinds: []node.Kind{node.NewKind(state, options...)}, Routes: routes})
 }
 
 func onSay(t *node.Turn, r *room, l line) (none, error) {
@@ -140,6 +146,10 @@ func routes(n *node.Node, mux *http.ServeMux) {
 	})
 	mux.HandleFunc("GET /rooms/{room}/live", func(w http.ResponseWriter, r *http.Request) { serveSocket(n, w, r) })
 	website(n, mux)
+
+	if hasFeature {
+		mux.HandleFunc("POST /rooms/{room}/shouts", func(w http.ResponseWriter, r *http.Request) { serveShout(n, w, r) })
+	}
 }
 
 func respond(w http.ResponseWriter, lines []string, err error) {

@@ -15,6 +15,10 @@ func website(n *node.Node, mux *http.ServeMux) {
 	script := "app." + release + ".js"
 
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		if hasFeature {
+			w.Header().Set("Button", "/shouts")
+		}
+
 		if fault != rooms.EmptyPage {
 			_, _ = fmt.Fprint(w, "/assets/"+script)
 		}
