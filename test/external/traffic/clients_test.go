@@ -81,24 +81,30 @@ func (u *user) get(kind, path string, header ...string) (fleet.Response, error) 
 	return resp, err
 }
 
-func (u *user) post(kind, path, body string) (fleet.Response, error) {
+func (u *user) send(kind, path, body string) (fleet.Response, error) {
 	ctx, cancel := context.WithTimeout(u.t.Context(), patience)
 	defer cancel()
 
 	resp, err := fleet.Post(ctx, u.http, u.url(path), body, browserHeader()...)
 	u.count(kind, resp.Header)
 
+	return resp, err
+}
+
+// post adds one item to the cart.
+func (u *user) post(kind, path, body string) (fleet.Response, error) {
+	resp, err := u.send(kind, path, body)
 	if err != nil {
 		return resp, err
 	}
 
-	return resp, u.acknowledge(resp.Body)
+	return resp, u.acknowledge(resp.Body, 1)
 }
 
-// acknowledge requires that a write has raised the cart's total by one.
-func (u *user) acknowledge(reply []byte) error {
+// acknowledge requires that a write has raised the cart's total by an amount.
+func (u *user) acknowledge(reply []byte, amount int64) error {
 	total, err := strconv.ParseInt(string(reply), 10, 64)
-	if before := u.items.Swap(total); err == nil && total != before+1 {
+	if before := u.items.Swap(total); err == nil && total != before+amount {
 		err = fmt.Errorf("a write has changed the total from %d to %d", before, total)
 	}
 
@@ -116,7 +122,7 @@ func (u *user) logIn() (session string) {
 	return u.http.Jar.Cookies(&url.URL{Scheme: "http", Host: u.front.HTTP})[0].Value
 }
 
-// visit loads a page and uses it. Its second asset is loaded late, when the user may belong to another release.
+// visit loads a page and uses it. Its buttons and its second asset are used late, when the user may belong to another release.
 func (u *user) visit() error {
 	page, err := u.get("page", "/", browserHeader()...)
 	if err != nil {
@@ -125,7 +131,13 @@ func (u *user) visit() error {
 
 	release := page.Header.Get("Release")
 
-	for path := range strings.FieldsSeq(string(page.Body)) {
+	for i, path := range strings.Fields(string(page.Body)) {
+		if i > 0 {
+			if err := u.pressButtons(release); err != nil {
+				return err
+			}
+		}
+
 		written, err := u.post("write", "/cart", "")
 		if err != nil {
 			return err
@@ -203,7 +215,7 @@ func (u *user) callRPC(conn *grpc.ClientConn, session string) error {
 			return err
 		}
 
-		if err := u.acknowledge(total); err != nil {
+		if err := u.acknowledge(total, 1); err != nil {
 			return err
 		}
 	}

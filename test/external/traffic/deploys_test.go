@@ -54,8 +54,6 @@ type site struct {
 	serving   []*server
 }
 
-func releaseOf(generation int) string { return fmt.Sprint("1.0.", generation) }
-
 // launch starts the nodes of a release, with empty data directories.
 func (s *site) launch(generation int) (started []*server) {
 	var seeds []string
@@ -209,7 +207,12 @@ func checkGates(t *testing.T, ro admin.Rollout) {
 func checkPassing(t *testing.T, got tally) {
 	t.Helper()
 
-	for _, kind := range []string{"page", "asset", "404", "write", "socket", "events", "upload", "rpc", "report"} {
+	kinds := []string{"page", "asset", "404", "write", "socket", "events", "upload", "rpc", "report"}
+	for _, f := range featuresOf(got.target) {
+		kinds = append(kinds, string(f))
+	}
+
+	for _, kind := range kinds {
 		if got.passed[kind] == 0 {
 			t.Errorf("none of %d requests of the kind %q was passed to %s", got.answered[kind], kind, got.target)
 		}
@@ -228,7 +231,7 @@ func sum(counts map[string]int) (total int) {
 	return total
 }
 
-// Deploys of identical releases under mixed traffic, behind the guide's nginx, fail no request and are not rolled back.
+// Releases that each add or remove a feature, deployed under mixed traffic behind the guide's nginx, fail no request and are not rolled back.
 func TestGoodDeploysAreInvisible(t *testing.T) {
 	s := &site{t: t, fleet: fleettest.New(t)}
 	for range 2 * replicas {
@@ -264,8 +267,10 @@ func TestGoodDeploysAreInvisible(t *testing.T) {
 		ro := s.deploy(generation)
 		got := clients.begin("")
 
-		t.Logf("%s after %v: %d responses, %d passed, %d passed back, %d assets of the former release",
-			got.target, time.Since(began).Round(time.Second), sum(got.answered), sum(got.passed), got.passedBack, got.lateAssets)
+		f, added := editOf(generation)
+
+		t.Logf("%s (%s: %t) after %v: %d responses, %d passed, %d passed back, %d assets of the former release",
+			got.target, f, added, time.Since(began).Round(time.Second), sum(got.answered), sum(got.passed), got.passedBack, got.lateAssets)
 		checkGates(t, ro)
 		checkPassing(t, got)
 	}

@@ -48,15 +48,29 @@ type (
 var (
 	carts   = schema.MustDefine[cart]("cart", 1)
 	changes = node.DeclareStream[count](carts, "changes")
-	add     = node.Declare[none, count](carts, "add")
 	read    = node.DeclareQuery[none, count](carts, "read")
 )
 
-// A shop is one node of the service under test. Its releases differ only in the names of their assets.
+// A shop is one node of the service under test. Its releases differ in their features and in the names of their assets.
 type shop struct {
 	node          *node.Node
 	release, addr string
 	connections   chan none
+	add           func(ctx context.Context, key string, amount int64) (count, error)
+}
+
+type route func(http.ResponseWriter, *http.Request) error
+
+func fill(t *node.Turn, c *cart, amount int64) (count, error) {
+	for range amount {
+		c.Items++
+
+		if err := changes.Append(t, c, count{c.Items}); err != nil {
+			return count{}, err
+		}
+	}
+
+	return count{c.Items}, nil
 }
 
 func runShop() error {
@@ -67,14 +81,9 @@ func runShop() error {
 
 	s := &shop{release: os.Getenv("RELEASE"), addr: os.Getenv("HTTP_ADDR"), connections: make(chan none, reportConnections)}
 	cfg.App, cfg.Release = "shop", s.release
-	cfg.Kinds = []node.Kind{node.NewKind(carts, node.Pure(),
+	cfg.Kinds = s.kinds(node.Pure(),
 		changes.In(func(c *cart) *node.EventLog[count] { return &c.Changes }, node.Retention{Count: 100}),
-		read.On(func(_ *node.Turn, c *cart, _ none) (count, error) { return count{c.Items}, nil }),
-		add.On(func(t *node.Turn, c *cart, _ none) (count, error) {
-			c.Items++
-
-			return count{c.Items}, changes.Append(t, c, count{c.Items})
-		}))}
+		read.On(func(_ *node.Turn, c *cart, _ none) (count, error) { return count{c.Items}, nil }))
 
 	ctx, stop := node.Signals(context.Background())
 	defer stop()
@@ -92,8 +101,7 @@ func runShop() error {
 
 func (s *shop) routes() http.Handler {
 	mux := http.NewServeMux()
-
-	for pattern, handler := range map[string]func(http.ResponseWriter, *http.Request) error{
+	routes := map[string]route{
 		"GET /{$}":              s.page,
 		"GET /assets/{name}":    s.asset,
 		"GET /coupons/{code}":   func(w http.ResponseWriter, r *http.Request) error { http.NotFound(w, r); return nil },
@@ -105,7 +113,11 @@ func (s *shop) routes() http.Handler {
 		"GET /report":           s.report,
 		"GET " + healthPath:     s.health,
 		"POST " + twoWay.path(): served(grpcHandler(s.addItems)),
-	} {
+	}
+
+	s.addFeatureRoutes(routes)
+
+	for pattern, handler := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Release", s.release)
 			w.Header().Set("Served-By", s.addr)
@@ -120,7 +132,7 @@ func (s *shop) routes() http.Handler {
 	return mux
 }
 
-func served(h http.Handler) func(http.ResponseWriter, *http.Request) error {
+func served(h http.Handler) route {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		h.ServeHTTP(w, r)
 
@@ -164,21 +176,24 @@ func (s *shop) asset(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *shop) addItem(w http.ResponseWriter, r *http.Request) error {
-	c, err := add.Call(r.Context(), s.node, sessionOf(r), none{})
-	if err == nil {
-		fmt.Fprint(w, c.Items)
-	}
+	amount, _ := strconv.ParseInt(r.URL.Query().Get("amount"), 10, 64)
 
-	return err
+	return respond(w)(s.add(r.Context(), sessionOf(r), amount))
 }
 
 func (s *shop) readCart(w http.ResponseWriter, r *http.Request) error {
-	c, err := read.Call(r.Context(), s.node, sessionOf(r), none{})
-	if err == nil {
-		fmt.Fprint(w, c.Items)
-	}
+	return respond(w)(read.Call(r.Context(), s.node, sessionOf(r), none{}))
+}
 
-	return err
+// respond returns a function that writes the result of a call.
+func respond(w http.ResponseWriter) func(count, error) error {
+	return func(c count, err error) error {
+		if err == nil {
+			fmt.Fprint(w, c.Items)
+		}
+
+		return err
+	}
 }
 
 // addItems is the gRPC method. It adds an item to the cart that each message names.
@@ -191,7 +206,7 @@ func (s *shop) addItems(ctx context.Context, c *callee) error {
 			return err
 		}
 
-		total, err := add.Call(ctx, s.node, string(key), none{})
+		total, err := s.add(ctx, string(key), 0)
 		if err != nil {
 			return err
 		}
