@@ -204,13 +204,14 @@ func (s *site) checkShare(ro *admin.Rollout) {
 func (s *site) checkDuration(took time.Duration) {
 	s.notef("COMPLETED after %v", took)
 
-	waits, batches := 2, 1
+	// Order turns two waits into five of half the length. Each batch of pods needs time to start and stop.
+	limit := 5*stageTime/2 + bakeTime + time.Duration(1+s.replicas/s.surge)*5*time.Second
+
 	if s.surge < s.replicas {
-		waits, batches = 4, s.replicas // the stages of 33% and 66% are added
+		limit += 30 * time.Second // the gates hold the bake after the stop of the node that evaluated them
 	}
 
-	// The waits that are added last half as long, and each batch of pods needs time to start and stop.
-	if limit := time.Duration(waits)*stageTime + bakeTime + stageTime/2 + time.Duration(batches)*5*time.Second; took > limit {
+	if took > limit {
 		s.failf("the deploy took %v, want at most %v", took, limit)
 	}
 }

@@ -60,7 +60,7 @@ type plan struct {
 
 func drawPlan(seed uint64) *plan {
 	r := newRand(seed)
-	p := &plan{seed: seed, base: drawBase(r), replicas: pick(r, 1, 3, 3)}
+	p := &plan{seed: seed, base: drawBase(r), replicas: pick(r, 1, 3)}
 
 	p.next, p.edits = drawNext(r, p.base)
 	p.surge, p.undo = pick(r, 1, p.replicas), pick(r, keep, keep, keep, abort, abort, undoInBake, redeploy)
@@ -138,7 +138,7 @@ func (s *site) report(total *census) {
 	})
 
 	if *tell {
-		s.t.Log(s.log.String())
+		s.t.Logf("%v\n%s", s.plan, &s.log)
 	}
 
 	if !s.t.Failed() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 // A shape names the Go type of a message, reply or event, or what a state has beside its book.
@@ -83,7 +84,9 @@ type use struct {
 	also   id     // a handler that the route calls first, if any
 }
 
-func (u use) String() string { return fmt.Sprintf("%s%s to %v", u.way, u.path, u.target) }
+func (u use) String() string {
+	return strings.Join(strings.Fields(fmt.Sprint(u.way, " ", u.path, " to ", u.target)), " ")
+}
 
 // A release describes the service. Handlers call and send only to later kinds, so their effects end.
 type release struct {

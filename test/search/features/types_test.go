@@ -132,7 +132,7 @@ func newStreamKind[E any](p *program, k *kind) node.Kind {
 func newKind[S any](p *program, state *schema.Kind[S], publish func(*node.Turn, *S) error, options ...node.KindOption) node.Kind {
 	options = append(options, node.Query(auditQuery, func(_ *node.Turn, s *S, _ struct{}) (extract, error) {
 		return extractOf(reflect.ValueOf(s).Elem()), nil
-	}))
+	}, node.Volatile("reply.Turns")))
 
 	if p.pure {
 		options = append(options, node.Pure())
