@@ -32,7 +32,7 @@ SEED   ?= $(shell date +%s)
 # The simulation of clusters: how many seeds on each of two processors, how many pauses.
 RUNS   ?= 25
 PAUSES ?= 200
-# The number of scenarios of the orchestrator and of the swarm.
+# The number of scenarios of the orchestrator and of the swarm, and of pairs of releases.
 SEEDS  ?= 500
 # The large cluster.
 NODES  ?= 100
@@ -147,8 +147,8 @@ badreleases: ## deploy ROLLOUTS releases that panic, hang or exit, without a sto
 	$(GO) test -tags e2e -count=1 -timeout=2h -parallel=3 -v -run TestBadReleases ./test/process/redeploy -args -rollouts $(or $(ROLLOUTS),50)
 
 .PHONY: trials platform-trials
-trials: ## deploy 17 faulty releases and a sound one under HTTP and WebSocket clients; TRIALS selects some; leaks and loops need a quiet machine
-	$(GO) test -tags e2e -count=1 -timeout=50m -v -run '$(TRIALS)' ./test/rooms
+trials: ## deploy 17 faulty releases and a sound one under clients, then again with a new feature; TRIALS selects some; leaks and loops need a quiet machine
+	$(GO) test -tags e2e -count=1 -timeout=2h -v -run '$(TRIALS)' ./test/rooms
 
 platform-trials: image dist/systemd.tar ## deploy releases with faulty routes under Swarm and systemd; needs root and debootstrap
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-rooms ./test/rooms/service
@@ -162,7 +162,7 @@ differential: ## compare SEEDS generated requests, starting at SEED, when passed
 passing: ## pass clients between real processes of this version and of Segue 0.5.0 and 0.6.0
 	$(GO) test -tags e2e -count=1 -timeout=10m ./test/process/passing
 
-deploys: ## deploy DEPLOYS identical releases behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
+deploys: ## deploy DEPLOYS releases that each add or remove a feature, behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run TestGoodDeploys ./traffic -args -deploys $(or $(DEPLOYS),20) $(if $(filter on,$(BUSY)),-busy)
 
 api: ## check that the exported API is compatible with that of each release, as recorded in .ci/apicheck/released
@@ -343,6 +343,11 @@ swarm: overlay ## simulate SEEDS combinations of features, faults and mistakes, 
 	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/search/swarm -args -seed $(SEED) -seeds $$half -logs "$(CURDIR)/dist/swarm" & \
 	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/search/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/swarm" || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
+
+.PHONY: features
+features: overlay ## deploy SEEDS generated pairs of releases in simulated time, starting at SEED; logs of failures go to dist/features
+	mkdir -p dist/features
+	$(SIMULATE) $(SEEDED) -v ./test/search/features -args -seed $(SEED) -seeds $(SEEDS) -logs "$(CURDIR)/dist/features"
 
 .PHONY: reach
 reach: SEEDS = 0
