@@ -15,7 +15,7 @@ import (
 
 // nightlyOnly matches the tests that are too long for .ci/run, or that need Erlang.
 var nightlyOnly = regexp.MustCompile(
-	`^Test(ExploreLarge\w*|Soak|Peers|FanOut|MutantsAreStopped|OneNodeAtATime|FaultyRoutes|Outages|MixedVersions|Throttled)$`)
+	`^Test(ExploreLarge\w*|Soak|Peers|FanOut|MutantsAreStopped|OneNodeAtATime|WithFeature|FaultyRoutes|Outages|MixedVersions|Throttled)$`)
 
 // nightlyModule is the suite that compiles Kubernetes.
 const nightlyModule = "test/platform/kubernetes"
