@@ -128,7 +128,13 @@ func (t *trial) replace(ctx context.Context, second Release) (outcome string, er
 
 	outcome = fmt.Sprintf("%s after %v at %d%%: %s", ro.Phase, time.Since(began).Round(time.Second), ro.Stages[ro.Stage-1], ro.Message)
 
+	if ro.Order != nil {
+		outcome += fmt.Sprintf(" (%s first, %d%% of clients)", ro.Order.First, ro.ClientStages[ro.Stage-1])
+	}
+
 	switch {
+	case second.Feature && fault == None && ro.Order == nil:
+		return outcome, errors.New("the rollout of a feature has no order")
 	case fault == None && ro.Phase == admin.Completed:
 		return outcome, errors.Join(failed, t.until(ctx, "the new release has all clients", func() error {
 			return errors.Join(t.hasSettled(), t.clients.connectedTo(newVersion))

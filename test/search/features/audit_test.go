@@ -48,7 +48,7 @@ type debt struct {
 	cause  string
 
 	optional  bool // the entry may be missing
-	droppable bool // a release whose message lacks the field may have run it
+	droppable bool // the message may have passed through a release that lacks its field
 }
 
 // debtOf returns the effect that a release gives to a call of a handler.
@@ -60,10 +60,12 @@ func (p *plan) debtOf(caller *release, w way, target id, amount int64, undone bo
 		d.amount = amount
 	}
 
-	if caller == p.base {
+	switch other := p.other(caller).handler(target); {
+	case other == nil || other.message.hasField():
+	case caller == p.base:
 		// The step drops the field. Order keeps routes from sending it, unless the shards must go first.
 		d.droppable = w != byRoute || p.next.exceeds(p.base)
-	} else {
+	default:
 		// After an undo, no shard can move to the new release. Its routes have lost their clients by then.
 		d.droppable = undone && !h.strict && w != byRoute
 	}
@@ -95,12 +97,34 @@ func (s *site) audit(final *release, n *node.Node, key string) error {
 
 	for _, k := range final.kinds {
 		own := slices.DeleteFunc(slices.Clone(debts), func(d debt) bool { return d.target.kind != k.name })
-		if err := s.settle(own, books[k.name]); err != nil {
+		if err := settle(own, books[k.name]); err != nil {
 			return fmt.Errorf("%s/%s %w", k.name, key, err)
 		}
 	}
 
 	return nil
+}
+
+// auditRemovedKinds follows the runbook: the processes of a removed kind stay parked until the operator deletes them.
+func (s *site) auditRemovedKinds() {
+	ctx, operator := s.t.Context(), s.contact().Admin()
+
+	for _, k := range s.other(s.template).kinds {
+		for _, key := range s.ledger.keys() {
+			if s.template.kind(k.name) == nil {
+				operator.ResetProcess(ctx, k.name+"/"+key) // fails if the process does not exist
+			}
+		}
+	}
+
+	s.Eventually(func() error {
+		status, err := operator.Status(ctx)
+		if err == nil && status.Unread > 0 {
+			err = fmt.Errorf("%d processes stay parked: %q", status.Unread, status.Reasons)
+		}
+
+		return err
+	})
 }
 
 func (p *plan) effectsOf(source id, ranBy, final *release) (debts []debt) {
@@ -117,11 +141,9 @@ func (p *plan) effectsOf(source id, ranBy, final *release) (debts []debt) {
 }
 
 // settle requires one entry for each debt, and no other.
-func (p *plan) settle(debts []debt, entries []entry) error {
+func settle(debts []debt, entries []entry) error {
 	exact := func(d debt, e entry) bool { return e.Amount == d.amount }
-	dropped := func(d debt, e entry) bool {
-		return d.droppable && !p.release(e.Release).handler(d.target).message.hasField()
-	}
+	dropped := func(d debt, e entry) bool { return d.droppable && e.Amount == 1 }
 
 	// The debts that leave no choice go first.
 	for _, match := range []func(debt, entry) bool{

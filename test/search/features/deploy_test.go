@@ -54,6 +54,7 @@ func (s *site) play() outcome {
 	s.Advance(2 * thinkTime)
 	stop()
 	s.auditAll()
+	s.auditRemovedKinds()
 
 	return result
 }

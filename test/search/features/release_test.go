@@ -170,10 +170,15 @@ func gains(from, to shape) bool {
 	return from == empty && to != empty || !from.hasField() && to.hasField()
 }
 
-// drops reports whether r lacks a handler that its predecessor uses in one of the ways, or in any if none is given.
+// drops reports whether r lacks a handler or stream that its predecessor uses in one of the ways, or in any if none is given.
 func (r *release) drops(ways ...way) bool {
 	return slices.ContainsFunc(r.previous.uses(), func(u use) bool {
-		return u.way != byFollow && r.handler(u.target) == nil && (len(ways) == 0 || slices.Contains(ways, u.way))
+		gone := r.handler(u.target) == nil
+		if u.way == byFollow {
+			gone = r.kind(u.target.kind).event == empty
+		}
+
+		return gone && (len(ways) == 0 || slices.Contains(ways, u.way))
 	})
 }
 
