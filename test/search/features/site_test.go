@@ -165,6 +165,9 @@ func (s *site) reconcile() (settled bool) {
 	}
 
 	pass := orchestrator.Reconcile(orchestrator.Deployment{Replicas: s.replicas, MaxSurge: s.surge}, s.pods, s.status)
+	if s.undone.Load() && s.template == s.next {
+		pass = orchestrator.Plan[*pod]{} // the operator has paused the update
+	}
 
 	for _, p := range pass.Terminate {
 		s.notef("%s is terminated", p.Name())
