@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -145,9 +144,8 @@ func (u *user) pressButtons(release string) error {
 	for _, f := range featuresOf(release) {
 		resp, err := u.send(string(f), string(f), "")
 		if resp.Status == http.StatusNotFound {
-			var page fleet.Response
-
-			if page, err = u.get("page", "/", browserHeader()...); err == nil && slices.Contains(featuresOf(page.Header.Get("Release")), f) {
+			page, err := u.get("page", "/", browserHeader()...)
+			if err == nil && slices.Contains(featuresOf(page.Header.Get("Release")), f) {
 				err = fmt.Errorf("the page offers %s, which is not found", f)
 			}
 

@@ -133,7 +133,7 @@ func (p *plan) effectsOf(source id, ranBy, final *release) (debts []debt) {
 
 		// Timers and sent messages wait if the release that remains lacks their handler, or a field that it must understand.
 		remaining := final.handler(u.target)
-		d.optional = u.way != byCall && (remaining == nil || ranBy.handler(u.target).strict && !remaining.strict)
+		d.optional = u.way != byCall && (remaining == nil || (ranBy.handler(u.target).strict && !remaining.strict))
 		debts = append(debts, d)
 	}
 

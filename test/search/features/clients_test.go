@@ -146,19 +146,20 @@ func (p *program) serves(page *program, u use) bool {
 	}
 
 	converts := u.way != byGateway && p.previous != nil
+	keeps := func(from, to shape) bool { return from == to || gains(from, to) }
 
-	return converts || (used.message == h.message || gains(used.message, h.message)) && (used.reply == h.reply || gains(used.reply, h.reply))
+	return converts || (keeps(used.message, h.message) && keeps(used.reply, h.reply))
 }
 
 func (c *client) use(page *program, u use) error {
 	amount := 2 + c.rand.Int64N(1000)
 
-	switch u.way {
-	case byRoute:
+	if u.way == byRoute {
 		return c.useRoute(u.path, amount)
-	case byWatch, byFollow:
+	}
+
+	if u.way == byWatch || u.way == byFollow {
 		return c.subscribe(page, u)
-	default:
 	}
 
 	h := page.handler(u.target)
@@ -230,7 +231,7 @@ func (s *site) acknowledge(key string, caller *release, w way, target id, amount
 
 // checkReply requires the field of the caller's release. If the new release drops it, its step decides the value.
 func (s *site) checkReply(h *handler, reply []byte) error {
-	if next := s.next.handler(h.id); !h.reply.hasField() || next != nil && !next.reply.hasField() {
+	if next := s.next.handler(h.id); !h.reply.hasField() || (next != nil && !next.reply.hasField()) {
 		return nil
 	}
 

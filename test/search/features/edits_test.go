@@ -126,7 +126,13 @@ func (e *editor) connect(source *handler, w way, target *handler) string {
 }
 
 func (h *handler) declareChanged(w way) {
-	if field := map[way]string{bySend: "sends", byTimer: "timers"}[w]; field != "" && !slices.Contains(h.changed, field) {
+	field := "sends"
+	if w == byTimer {
+		field = "timers"
+	}
+
+	// The gate does not compare a handler that makes a call.
+	if w != byCall && !slices.Contains(h.changed, field) {
 		h.changed = append(h.changed, field)
 	}
 }

@@ -47,7 +47,8 @@ func (c *client) frameOf(op string, page *program, u use) frame {
 	if u.way == byFollow {
 		f.Stream, f.EventVersion = u.target.name, b.replyVersion
 	} else {
-		f.Name, f.MessageVersion, f.ReplyVersion = page.handler(u.target).currentName(), b.messageVersion, b.replyVersion
+		f.Name = page.handler(u.target).currentName()
+		f.MessageVersion, f.ReplyVersion = b.messageVersion, b.replyVersion
 	}
 
 	return f
@@ -99,7 +100,7 @@ func (c *client) subscribe(page *program, u use) error {
 
 		// An event keeps the values of the release that appended it, but has the fields of the page's.
 		event := page.kind(u.target.kind).event
-		if _, ok := fields[event]; ok != event.hasField() || !ok && len(fields) > 1 {
+		if _, ok := fields[event]; ok != event.hasField() || (!ok && len(fields) > 1) {
 			return false, fmt.Errorf("the event %s is not of the shape %s", data, event)
 		}
 
@@ -172,7 +173,11 @@ func deliver(event string, receive func([]byte) (bool, error)) (done bool, err e
 
 	switch data := []byte(fields["data"]); fields["event"] {
 	case "end":
-		var problem struct{ Retry, Elsewhere bool }
+		var problem struct {
+			Retry     bool `json:"retry"`
+			Elsewhere bool `json:"elsewhere"`
+		}
+
 		if json.Unmarshal(data, &problem) == nil && (problem.Retry || problem.Elsewhere) {
 			return false, fmt.Errorf("%w: %s", errResend, data)
 		}

@@ -147,12 +147,12 @@ func (p *program) write(t *node.Turn, h *handler, state reflect.Value, amount *i
 	for _, u := range h.effects {
 		var err error
 
-		switch target := p.bindings[u.target]; u.way {
+		switch target := p.bindings[u.target]; u.way { //nolint:exhaustive // a handler has no other ways
 		case byCall:
 			_, err = target.call(t.Context(), t.Key(), nestedAmount)
 		case bySend:
 			err = target.send(t)
-		default:
+		case byTimer:
 			err = target.after(t, fmt.Sprint(u.target.name, "-", len(b.Entries)))
 		}
 
@@ -199,7 +199,8 @@ func (p *program) serve(route use, w http.ResponseWriter, r *http.Request) {
 	for _, target := range route.targets() {
 		var err error
 
-		if reply, err = p.bindings[target].call(r.Context(), r.PathValue("key"), amount); err != nil {
+		reply, err = p.bindings[target].call(r.Context(), r.PathValue("key"), amount)
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 
 			return

@@ -167,7 +167,7 @@ func (h *handler) exceeds(other *handler) bool {
 }
 
 func gains(from, to shape) bool {
-	return from == empty && to != empty || !from.hasField() && to.hasField()
+	return (from == empty && to != empty) || (!from.hasField() && to.hasField())
 }
 
 // drops reports whether r lacks a handler or stream that its predecessor uses in one of the ways, or in any if none is given.

@@ -66,6 +66,8 @@ type pod struct {
 }
 
 func newSite(t *testing.T, p *plan) *site {
+	t.Helper()
+
 	s := &site{
 		Cluster: testcluster.New(t, testcluster.Config{Latency: latency, PollInterval: tick}), plan: p, t: t, began: time.Now(),
 		ledger: ledger{debts: map[string][]debt{}}, pages: map[string]*program{oldVersion: compile(p.base), newVersion: compile(p.next)},
@@ -112,7 +114,8 @@ func (s *site) launch() {
 
 	code, mux := compile(s.template), http.NewServeMux()
 
-	cfg.Name, cfg.Release, cfg.Kinds = fmt.Sprint("pod", s.created), code.version, code.built
+	cfg.Name = fmt.Sprint("pod", s.created)
+	cfg.Release, cfg.Kinds = code.version, code.built
 	cfg.Machine, cfg.Logger = cfg.Name, slog.New(slog.NewTextHandler(&s.log, nil)).With("machine", cfg.Name)
 	cfg.Memory = func() (used, limit uint64) { return 0, 0 } // the nodes share one program
 
