@@ -26,7 +26,7 @@ const (
 	guideFlags = "--production --durability async" // as in docs/guides/production.md
 	shards     = 8
 	stageTime  = 8 * time.Second
-	latency    = 250 * time.Microsecond // from about 1 ms, a new nested call fails the gate "latency"
+	latency    = time.Millisecond
 	bakeTime   = 5 * time.Second
 
 	tick    = 500 * time.Millisecond // of the orchestrator and its readiness probes
