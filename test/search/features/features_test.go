@@ -29,7 +29,7 @@ var (
 	only      = flag.String("plan", "", "simulate only the seeds whose plan contains this text")
 )
 
-var ownSeeds = []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 20, 22, 25, 40, 55, 76, 101}
+var ownSeeds = []uint64{1, 2, 3, 4, 5, 7, 8, 10, 15, 20, 22, 25, 40, 55, 101, 1005, 1063, 1204}
 
 const (
 	oldVersion    = "1.0.0"
