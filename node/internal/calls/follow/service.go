@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/singleflight"
 
@@ -111,6 +112,8 @@ func ask[R, Q any](
 	defer s.Router.Release(q)
 
 	q.Addr, q.Stream, q.Query = t.Addr, t.Addr.Kind+"."+t.Stream, query
+	s.Names[t.Addr.Kind].NoteRead(q.Stream, time.Now())
+
 	if query != nil {
 		q.Callers = query.Callers
 	}

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -45,7 +46,8 @@ type Kind struct {
 	Errs        []error
 
 	Streams          []*Stream
-	InternalPresence bool // gateway clients cannot register as present at a process; see package presence
+	reads            map[string]*atomic.Int64 // the last read of each stream, in Unix seconds; set by [NewSet]
+	InternalPresence bool                     // gateway clients cannot register as present at a process; see package presence
 
 	// The lifecycle options, all optional. States are *S.
 	Load        func(ctx context.Context, key string) (state any, err error)

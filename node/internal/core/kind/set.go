@@ -3,6 +3,7 @@ package kind
 import (
 	"maps"
 	"reflect"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/core/image"
@@ -44,6 +45,11 @@ func (s *Set) numbered(k *Kind) *Kind {
 		h := *shared
 		h.ID, h.FullName, h.usage = s.nextID(), k.Name+"."+name, newUsage()
 		own.Handlers[name] = &h
+	}
+
+	own.reads = map[string]*atomic.Int64{}
+	for _, stream := range k.Streams {
+		own.reads[k.Name+"."+stream.Name] = new(atomic.Int64)
 	}
 
 	for t, h := range k.byType {

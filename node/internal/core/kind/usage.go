@@ -28,14 +28,31 @@ func (h *Handler) NoteCall(now time.Time) {
 	}
 }
 
-// InUse reports whether this node has sent the message in or after the second of since. A single burst, as of a task at the node's
-// start, does not count.
-func (h *Handler) InUse(since time.Time) bool {
+// NoteRead records that this node has read a stream, named as "kind.stream". The kind may be nil.
+func (k *Kind) NoteRead(stream string, now time.Time) {
+	if k != nil && k.reads[stream] != nil {
+		k.reads[stream].Store(now.Unix())
+	}
+}
+
+// InUse lists the messages that this node has sent, and the streams that it has read, in or after the second of since. A single
+// burst of calls, as of a task at the node's start, does not count.
+func (k *Kind) InUse(since time.Time) (names []string) {
 	const burst = 2 // seconds
 
-	last := h.usage.last.Load()
+	for _, h := range k.Handlers {
+		if last := h.usage.last.Load(); last >= since.Unix() && last-h.usage.first.Load() >= burst {
+			names = append(names, h.FullName)
+		}
+	}
 
-	return last >= since.Unix() && last-h.usage.first.Load() >= burst
+	for name, last := range k.reads {
+		if last.Load() >= since.Unix() {
+			names = append(names, name)
+		}
+	}
+
+	return names
 }
 
 // NoteNestedCall is [Handler.NoteCallee] for a call.

@@ -20,7 +20,7 @@ const maxStages = 100
 type Facts struct {
 	From, To       string // releases
 	Added, Removed contract.Gap
-	// Called lists the handlers that the source release has called recently.
+	// Called lists the handlers and streams that the source release has called recently.
 	Called []string
 	Stages []uint8 // as requested
 

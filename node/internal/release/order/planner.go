@@ -48,14 +48,14 @@ type (
 	UseResponse struct {
 		Passes bool     `msgpack:"p"`
 		Takes  bool     `msgpack:"t"`
-		Called []string `msgpack:"c"` // handlers, as "kind.message"
+		Called []string `msgpack:"c"` // handlers and streams, as "kind.name"
 	}
 )
 
 // OpUse is answered by [Planner.ServeUse].
 const OpUse = peer.Op[UseRequest, UseResponse](peer.MethodUse)
 
-// ServeUse lists the handlers that this node has called recently. Calls before the end of the previous deployment may have
+// ServeUse lists the handlers and streams that this node has used recently. Calls before the end of the previous deployment may have
 // served the release that it replaced, and do not count.
 func (p *Planner) ServeUse(context.Context, *UseRequest) (*UseResponse, error) {
 	window := recently
@@ -72,11 +72,7 @@ func (p *Planner) ServeUse(context.Context, *UseRequest) (*UseResponse, error) {
 	a.Passes, a.Takes = p.Clients()
 
 	for _, k := range p.Kinds {
-		for _, h := range k.Handlers {
-			if h.InUse(time.Now().Add(-window)) {
-				a.Called = append(a.Called, h.FullName)
-			}
-		}
+		a.Called = append(a.Called, k.InUse(time.Now().Add(-window))...)
 	}
 
 	return a, nil
