@@ -17,11 +17,12 @@ func (s *Subsystem) addOrder(cfg *Config, c *core.Subsystem) {
 	s.Order = &order.Planner{
 		Cluster: c.Cluster, Peers: c.Peers, Contracts: c.Contracts, Kinds: c.Kinds.Kinds, Now: c.Lifecycle.Time,
 		Clients: func() (passes, takes bool) { return s.Hijacked.Load() != nil, cfg.TakesTraffic && s.Passed.Opened() },
-		Exempt: func(from, to string) (returns bool) {
+		Returns: func(from, to string) (returns bool) {
 			c.Cluster.Table(func(t *ownership.Table) { returns = preflight.Returns(t, from, to) })
 
-			return returns || c.Readiness.Allowed(to) || devmode.Current() != nil
+			return returns
 		},
+		Exempt: func(release string) bool { return c.Readiness.Allowed(release) || devmode.Current() != nil },
 	}
 	s.Preflight.Order = s.Order
 

@@ -29,7 +29,8 @@ type Facts struct {
 	Partial bool // the target has fewer nodes than it will get
 	Waits   bool // the rollout waits between stages
 	Canary  bool // the first stage is limited to chosen processes
-	Exempt  bool // the rollout must not be refused, for example because it is a rollback
+	Returns bool // the rollout is a rollback or an undo
+	Exempt  bool // it must not be refused
 }
 
 // Decide returns the ordering of a rollout without its request ID, and why it must not start, or "".
@@ -47,16 +48,19 @@ func Decide(f *Facts) (o notes.Ordering, refusal string) {
 	// Stages of their own for the clients need a wait between them, and nodes that know the ordering.
 	staged := f.Waits && !f.Older && 2*len(f.Stages) <= maxStages
 
+	// A release that is being rolled back may have run too briefly to show what it calls.
+	reverses := f.Returns && o.Removes
+
 	switch {
-	case o.Adds && len(called) > 0 && !f.Exempt:
+	case o.Adds && len(called) > 0 && !f.Exempt && !f.Returns:
 		return o, fmt.Sprintf("release %s adds %s, and removes %s, which is still called; keep what it removes for one more release "+
 			"(if it was renamed, declare node.RenamedFrom)", f.To, brief(f.Added), brief(called))
 	case !f.Passes:
-	case o.Adds && len(called) == 0:
+	case o.Adds && len(called) == 0 && !reverses:
 		o.Order = &admin.Order{First: admin.ShardsFirst, Reason: "release " + f.To + " adds " + brief(f.Added)}
 		o.Stages = shardsFirst(f.Stages, staged, f.Partial)
 	case !o.Removes, f.Canary, f.Older && len(f.Stages) > 1:
-	case f.Partial && (!staged || !slices.ContainsFunc(f.Called, f.Removed.Affects)): // not worth the load on the first new nodes
+	case f.Partial && (!staged || (!reverses && !slices.ContainsFunc(f.Called, f.Removed.Affects))): // spare the first new nodes
 	default:
 		o.Order = &admin.Order{First: admin.ClientsFirst, Reason: "release " + f.To + " removes " + brief(f.Removed)}
 		o.Stages = clientsFirst(f.Stages, staged)

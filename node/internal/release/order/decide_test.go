@@ -24,6 +24,7 @@ func TestDecide(t *testing.T) {
 	dropsField := func(f *order.Facts) { f.Removed = contract.Gap{"list.clear": contract.Fields} }
 	called := func(f *order.Facts) { f.Called = []string{"list.clear"} }
 	partial := func(f *order.Facts) { f.Partial, f.Stages = true, []uint8{5, 33, 66, 100} }
+	returns := func(f *order.Facts) { f.Returns = true }
 	older := func(f *order.Facts) { f.Older = true }
 
 	const shardsFirst, clientsFirst = "[{5 0} {50 0} {100 5} {100 50} {100 100}]", "[{0 5} {0 50} {5 100} {50 100} {100 100}]"
@@ -37,7 +38,9 @@ func TestDecide(t *testing.T) {
 		"unused handler":           {edits(adds, removes), shardsFirst},
 		"field in use":             {edits(adds, dropsField, called), shardsFirst},
 		"handler in use":           {edits(adds, removes, called), "refused"},
-		"rollback of both":         {edits(adds, removes, called, func(f *order.Facts) { f.Exempt = true }), clientsFirst},
+		"allowed release":          {edits(adds, removes, called, func(f *order.Facts) { f.Exempt = true }), clientsFirst},
+		"rollback of both":         {edits(adds, removes, returns), clientsFirst},
+		"partial rollback":         {edits(removes, returns, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},
 		"no passed clients":        {edits(adds, func(f *order.Facts) { f.Passes = false }), "[]"},
 		"no waits":                 {edits(adds, func(f *order.Facts) { f.Waits = false }), "[{5 0} {50 0} {100 100}]"},
 		"partial addition":         {edits(adds, partial), "[{5 0} {33 0} {66 5} {66 33} {100 66} {100 100}]"},

@@ -36,8 +36,9 @@ type Planner struct {
 	Now       func() clustertime.Instant
 	// Clients reports whether this node passes clients, and whether it takes them as the target of a rollout.
 	Clients func() (passes, takes bool)
-	// Exempt reports whether the rollout between two releases must not be refused.
-	Exempt func(from, to string) bool
+	// Returns reports whether moving between two releases is a rollback, and Exempt whether a release must not be refused.
+	Returns func(from, to string) bool
+	Exempt  func(release string) bool
 }
 
 // The bodies of [OpUse]. They are part of the wire format.
@@ -88,7 +89,8 @@ func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canar
 
 	f := &Facts{
 		From: start.From, To: start.To, Added: without(next.Beyond(old), restart), Removed: without(old.Beyond(next), restart),
-		Stages: start.Stages, Waits: start.StageTime != 0, Canary: canary, Exempt: start.Undoes != 0 || p.Exempt(start.From, start.To),
+		Stages: start.Stages, Waits: start.StageTime != 0, Canary: canary,
+		Returns: start.Undoes != 0 || p.Returns(start.From, start.To), Exempt: p.Exempt(start.To),
 	}
 	if f.Added == nil && f.Removed == nil {
 		return notes.Ordering{}, ""
