@@ -146,7 +146,7 @@ func (s *Service) readers(ctx context.Context, t *ownership.Table) []reader {
 
 	self, profiles := t.Members[s.Cluster.ID()], s.Cluster.Restricted()
 	available := func(m *ownership.Member) bool {
-		return m.Node != self.Node && !m.Suspended && !profiles[m.Node].Restricted()
+		return m.Node != self.Node && !m.Suspended && !profiles[m.Node].Restricted() && !leftBehind(t, m)
 	}
 
 	for _, id := range placement.Eligible(t, available) {
@@ -175,6 +175,19 @@ func (s *Service) readers(ctx context.Context, t *ownership.Table) []reader {
 	slices.SortFunc(list, func(a, b reader) int { return cmp.Compare(b.member.Inc, a.member.Inc) })
 
 	return list
+}
+
+// leftBehind reports whether the latest rollout or its rollback has taken the shards from a member. Sending some back would reverse
+// that. A node that has joined since is a new deployment.
+func leftBehind(t *ownership.Table, m *ownership.Member) bool {
+	if len(t.Rollouts) == 0 {
+		return false
+	}
+
+	ro := &t.Rollouts[len(t.Rollouts)-1]
+	left := (ro.Phase == ownership.Completed && m.Release == ro.From) || (ro.Phase == ownership.RolledBack && m.Release == ro.To)
+
+	return left && uint64(m.Inc) <= ro.Since
 }
 
 // staleMarks returns the commands that clear the Unread flag of the quarantined processes that this node has
