@@ -23,9 +23,10 @@ func (m *Mover) AdmitTurn(shard segue.ShardID, addr segue.Address, h *kind.Handl
 
 	patient := expires == 0 || time.Duration(expires-m.clock()) >= lastChance
 
-	// Until shards move, nested calls run, so that the turns which are under way can end.
+	// Until shards move, nested calls run, so that the turns which are under way can end. In a rollback all shards are about to move,
+	// so a handler that has hardly run loses little by waiting.
 	losesCallee := patient && (req.Callers == "" || v.begun) && v.lost != nil &&
-		h.Reaches(func(callee *kind.Handler) bool { return v.lost.Affects(callee.FullName) })
+		((v.returns && !h.Familiar()) || h.Reaches(func(callee *kind.Handler) bool { return v.lost.Affects(callee.FullName) }))
 	early := v.awaits(h.FullName, req.Body.Version) || (patient && v.awaits(contract.Reply(h.FullName), req.Want))
 
 	if !losesCallee && !early {

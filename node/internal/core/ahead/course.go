@@ -16,6 +16,7 @@ type course struct {
 	revision segue.Revision
 	from, to string // swapped in a rollback
 	active   bool
+	returns  bool // in a rollback or an undo
 	ordered  bool // the clients follow the shards, or precede them
 	leaving  bool // shards move, or are about to
 	begun    bool // the first of them have been assigned
@@ -31,6 +32,8 @@ func courseOf(t *ownership.Table) course {
 	ro := &t.Rollouts[len(t.Rollouts)-1]
 	o := notes.OrderOf(t, ro)
 	c := course{revision: ro.Revision, from: ro.From, to: ro.To, active: !ro.Phase.Ended(), ordered: o.Order != nil, since: ro.Since}
+
+	c.returns = ro.Undoes != 0 || ro.Back()
 
 	if ro.Back() || ro.Phase == ownership.RolledBack {
 		c.from, c.to, c.leaving = ro.To, ro.From, c.active

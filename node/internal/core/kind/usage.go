@@ -9,6 +9,7 @@ import (
 // usage records how a node's code uses one handler. Only the handlers of a [Set] have it.
 type usage struct {
 	first, last atomic.Int64 // calls, in Unix seconds
+	runs        atomic.Int32 // up to familiarRuns
 	waits       atomic.Bool  // for a call
 	callees     atomic.Pointer[[]*Handler]
 }
@@ -76,6 +77,19 @@ func (h *Handler) NoteCallee(callee *Handler) {
 		}
 	}
 }
+
+// familiarRuns is the number of runs after which the callees of a handler count as known.
+const familiarRuns = 50
+
+// NoteRun counts a run of the handler.
+func (h *Handler) NoteRun() {
+	if !h.Familiar() {
+		h.usage.runs.Add(1)
+	}
+}
+
+// Familiar reports whether the handler has run often enough to have shown its callees.
+func (h *Handler) Familiar() bool { return h.usage.runs.Load() >= familiarRuns }
 
 // Reaches reports whether the handler has called or sent to one that matches, directly or through others.
 func (h *Handler) Reaches(matches func(*Handler) bool) bool {

@@ -152,6 +152,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 
 	h.observers.received(p, m, e.Timer, body, message)
 	ran.handler = m
+	m.NoteRun()
 
 	return h.handle(p, m, message, e, token, ran)
 }
