@@ -74,7 +74,7 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 	s.Operator.AdmitCopy = s.Limiter.AdmitCopy
 	h.AdmitTurn = s.Limiter.AdmitTurn
 	h.AdmitHandler = c.Ahead.AdmitTurn
-	s.Stats.Arrives = c.Ahead.Arrives
+	s.Stats.Rollout = c.Ahead
 	h.Arrived = s.Limiter.Arrived
 	h.Created = s.Limiter.Created
 	h.Observe(s.Stats.Observer())

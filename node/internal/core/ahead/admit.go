@@ -52,3 +52,6 @@ func (v *view) awaits(name string, version uint32) bool {
 
 // Arrives reports whether this node's release is being replaced by one that has a message which it lacks.
 func (m *Mover) Arrives(message string) bool { return m.view.Load().gained[message] == contract.Whole }
+
+// Removed reports whether this node's release lacks a message that pages of the one which it replaces may still send.
+func (m *Mover) Removed(message string) bool { return m.view.Load().removed[message] == contract.Whole }

@@ -47,6 +47,8 @@ type view struct {
 	// While shards leave this node's release, their destination lacks the parts in lost, and has those in gained.
 	destination  *contract.Contract
 	lost, gained contract.Gap
+	// While they come to it in an ordered rollout, their origin has the parts in removed.
+	removed contract.Gap
 }
 
 // NewMover returns a mover. It calls count with the name of each message or reply that loses a value.
@@ -74,6 +76,10 @@ func (m *Mover) Follow(ctx context.Context) {
 
 		if v.destination != nil {
 			v.lost, v.gained = own.Beyond(v.destination), v.destination.Beyond(own)
+		}
+
+		if origin := m.contracts.OfRelease(v.from); v.active && v.ordered && v.to == own.Release && origin != nil {
+			v.removed = origin.Beyond(own)
 		}
 
 		m.view.Store(v)

@@ -64,6 +64,9 @@ func (c *Counter) Fail(shard segue.ShardID, text *string) { c.count(shard, Faile
 // Reject counts a run that returned an error that its kind declares, or whose message was unknown or invalid.
 func (c *Counter) Reject(shard segue.ShardID, text *string) { c.count(shard, Rejected, text) }
 
+// Leftover counts a call of a removed handler, which open pages of the old release may make for a while.
+func (c *Counter) Leftover(shard segue.ShardID, text *string) { c.count(shard, Removed, text) }
+
 // Request counts a client's request in the group of its path or key. The text, if any, describes a failure or rejection.
 func (c *Counter) Request(group segue.ShardID, client uint64, o Outcome, text *string) {
 	allocated(&c.clients)[client%ClientGroups][o].Add(1)

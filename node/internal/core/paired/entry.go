@@ -49,7 +49,7 @@ func (e *entry) advance(former, next Runs, settled bool) {
 	e.route = cmp.Or(e.route, former.Route, next.Route)
 	e.control = e.control.plus(former.Shards.Total(), 1)
 
-	if settled && e.class != Handler {
+	if settled {
 		e.settled = e.settled.Plus(next.Shards)
 	}
 }

@@ -43,7 +43,8 @@ func (s *Stats) noteUnserved(shard segue.ShardID, addr segue.Address, message st
 		return
 	}
 
-	if s.Arrives != nil && s.Arrives(addr.Kind+"."+message) { // such refusals would excuse a new handler that fails
+	name := addr.Kind + "." + message
+	if s.Rollout != nil && s.Rollout.Arrives(name) { // such refusals would excuse a new handler that fails
 		return
 	}
 
@@ -52,11 +53,13 @@ func (s *Stats) noteUnserved(shard segue.ShardID, addr segue.Address, message st
 	if k := s.kinds[addr.Kind]; k != nil && k.Handlers[message] != nil {
 		counter = s.runs[k.Handlers[message].ID]
 	} else {
-		counter = s.extra.of(wire.Clip(addr.Kind+"."+message, maxSample), maxUnknownMessages)
+		counter = s.extra.of(wire.Clip(name, maxSample), maxUnknownMessages)
 	}
 
 	switch text := wire.Clip(detail, maxSample); {
 	case counter == nil:
+	case s.Rollout != nil && s.Rollout.Removed(name):
+		counter.byShard.Leftover(shard, &text)
 	case failed:
 		counter.byShard.Fail(shard, &text)
 	default:

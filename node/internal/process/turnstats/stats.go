@@ -21,10 +21,18 @@ type Host interface {
 	DeadLetterCounts() map[segue.Address]int
 }
 
+// A Rollout explains calls of messages, named as "kind.message", that this release lacks.
+type Rollout interface {
+	// Arrives reports whether the message belongs to the release that replaces this one.
+	Arrives(message string) bool
+	// Removed reports whether it comes from pages of the release that this one replaces.
+	Removed(message string) bool
+}
+
 // Stats holds the statistics of one node. It is safe for concurrent use.
 type Stats struct {
-	// Arrives reports whether a message that this release lacks belongs to the one that replaces it; optional.
-	Arrives func(message string) bool
+	// Rollout is optional.
+	Rollout Rollout
 
 	host   Host
 	kinds  map[string]*kind.Kind
