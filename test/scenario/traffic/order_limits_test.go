@@ -1,0 +1,404 @@
+//go:build scenarios
+
+package traffic_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+type labelled struct {
+	N     int64
+	Label string
+}
+
+var (
+	work         = node.Declare[struct{ Job int64 }, counter](counters, "work")
+	read         = node.DeclareQuery[struct{}, counter](counters, "read")
+	readLabelled = node.DeclareQuery[struct{}, labelled](counters, "read", node.ReplySteps(schema.Lens(1, "Add Label.", schema.Add("Label", ""))))
+)
+
+// A build is the code of a release. Its zero value has the handlers "work" and "read", which succeed.
+type build struct {
+	star, label bool
+	state       *schema.Kind[counter]
+	work        func(t *node.Turn, n *node.Node) error
+	self        atomic.Pointer[node.Node] // any node of the release
+}
+
+func (b *build) change(cfg *node.Config, _ *http.Server) {
+	options := []node.KindOption{work.On(func(t *node.Turn, c *counter, _ struct{ Job int64 }) (counter, error) {
+		if c.N++; b.work != nil {
+			return *c, b.work(t, b.self.Load())
+		}
+
+		return *c, nil
+	})}
+
+	if b.star {
+		options = append(options, star.On(func(*node.Turn, *counter, struct{}) (counter, error) { return counter{1}, nil }))
+	}
+
+	if b.label {
+		options = append(options, readLabelled.On(func(*node.Turn, *counter, struct{}) (labelled, error) { return labelled{}, nil }))
+	} else {
+		options = append(options, read.On(func(*node.Turn, *counter, struct{}) (counter, error) { return counter{}, nil }))
+	}
+
+	state := counters
+	if b.state != nil {
+		state = b.state
+	}
+
+	cfg.Kinds, cfg.Shards = []node.Kind{node.NewKind(state, options...)}, 16
+}
+
+func (s *site) join(b *build, changes ...change) *testcluster.Node {
+	n := s.start(newRelease, append(changes, b.change)...)
+	b.self.Store(n.Node)
+
+	return n
+}
+
+func (s *site) work(ctx context.Context, key string) error {
+	_, err := work.Call(ctx, s.old[0].Node, key, struct{ Job int64 }{})
+
+	return err
+}
+
+// withAndWithout runs a test for releases with the same messages, and for those with a difference.
+func withAndWithout(t *testing.T, test func(t *testing.T, differ bool)) {
+	t.Helper()
+	t.Parallel()
+	t.Run("same messages", func(t *testing.T) { test(t, false) })
+	t.Run("different messages", func(t *testing.T) { test(t, true) })
+}
+
+func TestFirstNodeWithBrokenRoutesDoesNotTurnReady(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old, next := &build{}, &build{star: differ}
+
+		simulate(t, func(s *site) {
+			v := &visitor{pause: 50 * time.Millisecond, visit: func(client int) {
+				s.ask(client, "GET /")
+				_ = s.work(s.t.Context(), fmt.Sprint(client))
+			}}
+			for range 200 {
+				v.once()
+			}
+
+			n := s.launch(newRelease, automatic, next.change, only(map[string]http.HandlerFunc{"/": answers(http.StatusInternalServerError, "")}))
+			ro := s.visitUntil(v, func(ro *admin.Rollout) bool { return ended(ro) || n.Ready(s.t.Context()) == nil })
+
+			if n.Ready(s.t.Context()) == nil {
+				t.Errorf("the node is ready at stage %d of shards %v and clients %v, so an old node may stop", ro.Stage, ro.Stages, ro.ClientStages)
+			}
+		}, old.change)
+	})
+}
+
+// untilFixed deploys a release with the default stage time, and requires that it soon has all shards and clients.
+func (s *site) untilFixed(v *visitor, changes ...change) {
+	s.t.Helper()
+	s.deploy(v, append(changes, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.StageTime = node.DefaultRolloutStageTime })...)
+
+	began := time.Now()
+	ro := s.visitUntil(v, func(ro *admin.Rollout) bool { return ended(ro) || ro.Phase == admin.Baking })
+
+	if took := time.Since(began); ro.Phase != admin.Baking || took > node.DefaultRolloutStageTime/2 {
+		s.t.Errorf("the fix is %s after %v", ro.Phase, took)
+	} else {
+		s.t.Logf("the fix took %v", took)
+	}
+}
+
+func TestFixOfTheRoutesDoesNotWait(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old, next := &build{}, &build{label: differ}
+
+		simulate(t, func(s *site) {
+			s.untilFixed(&visitor{pause: 20 * time.Millisecond, visit: func(client int) {
+				s.ask(client, "GET /")
+				_ = s.work(s.t.Context(), fmt.Sprint(client))
+			}}, next.change)
+		}, old.change, only(map[string]http.HandlerFunc{"/": answers(http.StatusInternalServerError, "")}))
+	})
+}
+
+func TestFixOfTheHandlersDoesNotWait(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old, next := &build{star: differ, work: func(*node.Turn, *node.Node) error { return errors.New("no such column") }}, &build{}
+
+		simulate(t, func(s *site) {
+			s.untilFixed(&visitor{pause: 20 * time.Millisecond, visit: func(client int) {
+				s.ask(client, "GET /")
+				_ = s.work(s.t.Context(), fmt.Sprint(client))
+			}}, next.change)
+		}, old.change)
+	})
+}
+
+func TestRollbackReturnsClientsWhileAHandlerHangs(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old := &build{star: differ}
+
+		simulate(t, func(s *site) {
+			released := make(chan struct{})
+			defer close(released)
+
+			s.join(&build{work: func(*node.Turn, *node.Node) error { <-released; return nil }})
+			s.begin(0)
+			s.Advance(10 * time.Second)
+
+			go s.work(s.t.Context(), "a")
+
+			s.Advance(time.Second)
+			s.abort()
+
+			began := time.Now()
+			for len(s.served(s.old[0])) > 0 && time.Since(began) < 10*time.Minute {
+				s.Advance(10 * time.Second)
+			}
+
+			if took := time.Since(began); took > 10*time.Second {
+				t.Errorf("clients stayed on the aborted release for %v; the rollout is %s", took+settleTime, s.latest().Phase)
+			}
+		}, old.change)
+	})
+}
+
+func TestOperatorHoldsTheFirstShards(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old := &build{star: differ}
+
+		simulate(t, func(s *site) {
+			s.join(&build{})
+			s.rollOut(10, 100)
+
+			for range 2 {
+				if ro := s.latest(); ro.Phase == admin.Paused && ro.Share.At == 0 {
+					s.resume()
+				}
+			}
+
+			s.Advance(5 * time.Minute)
+
+			if ro := s.latest(); ro.Phase != admin.Paused || ro.Share.At != 2 {
+				t.Errorf("the rollout is %s with %d of 16 shards, and was never held with some of them", ro.Phase, ro.Share.At)
+			}
+		}, old.change)
+	})
+}
+
+func TestRequiredDataHoldsBackTheLastShards(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old, next := &build{}, &build{star: differ}
+
+		simulate(t, func(s *site) {
+			s.deploy(&visitor{visit: func(int) {}}, next.change, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.RequireData = true })
+			s.Advance(2 * time.Minute)
+
+			if ro := s.latest(); ro.Share.At > 8 {
+				t.Errorf("%d of 16 shards have moved without data", ro.Share.At)
+			}
+		}, old.change)
+	})
+}
+
+func TestCallsDoNotWaitForANodeThatIsShortOfMemory(t *testing.T) {
+	t.Parallel()
+
+	var used atomic.Uint64
+
+	between(t, "", "times", func(s *site, next *testcluster.Node) {
+		s.WaitReady(next)
+		s.begin(time.Hour)
+		s.Advance(settleTime)
+		used.Store(78 << 20)
+		s.Advance(settleTime)
+
+		for i := range 4 {
+			began := time.Now()
+			if _, err := addTimes.Call(s.t.Context(), next.Node, fmt.Sprint(i), amount{1, 3}); err != nil || time.Since(began) > 5*time.Second {
+				t.Errorf("a call with an unmarked field = %v after %v", err, time.Since(began))
+			}
+		}
+	}, func(cfg *node.Config, _ *http.Server) {
+		cfg.Memory = func() (uint64, uint64) { return used.Load(), 100 << 20 }
+	})
+}
+
+func TestHookMayWaitForAGoroutineThatCalls(t *testing.T) {
+	t.Parallel()
+
+	warm := make(chan struct{}, 1)
+
+	between(t, "", "times", func(s *site, next *testcluster.Node) {
+		go func() {
+			if _, err := addTimes.Call(s.t.Context(), next.Node, "a", amount{1, 3}); err == nil {
+				warm <- struct{}{}
+			}
+		}()
+
+		s.Advance(2 * node.DefaultHookTimeout)
+
+		if ro := s.latest(); ro.Phase == admin.RolledBack {
+			t.Errorf("the rollout is %s: %s", ro.Phase, ro.Message)
+		}
+	}, func(cfg *node.Config, _ *http.Server) {
+		cfg.AutoRollout = true
+		cfg.RolloutHooks.BeforeMove.Func = func(ctx context.Context, _ admin.HookCall) error {
+			for len(warm) == 0 && ctx.Err() == nil {
+				time.Sleep(time.Second)
+			}
+
+			return ctx.Err()
+		}
+	})
+}
+
+// Without mirrors, the stage limits the state that a crash of the new release can lose.
+func TestShardsStayInTheirStageWithoutMirrors(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old := &build{}
+
+		simulate(t, func(s *site) {
+			ctx := s.t.Context()
+			for i := range 100 {
+				fleettest.Must(t, s.work(ctx, fmt.Sprint(i)))
+			}
+
+			n := s.join(&build{label: differ}, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.Traffic = false })
+			s.settle(n.Admin().StartRollout(ctx, admin.StartRequest{To: newRelease, Stages: []int{5, 100}, StageMS: time.Hour.Milliseconds()}))
+
+			for i := range 100 {
+				resp, err := n.Request(ctx, http.MethodPost, fmt.Sprint(n.Addrs().Gateway, "/v1/call/counter/", i, "/read"), "{}")
+				if err != nil || resp.Status != http.StatusOK {
+					t.Fatalf("the query = %+v, %v", resp, err)
+				}
+			}
+
+			at := s.latest().Share.At
+			s.Kill(n)
+			s.Advance(3 * time.Minute)
+
+			kept := 0
+
+			for i := range 100 {
+				limited, cancel := context.WithTimeout(ctx, time.Second)
+				if c, err := work.Call(limited, s.old[0].Node, fmt.Sprint(i), struct{ Job int64 }{}); err == nil && c.N == 2 {
+					kept++
+				}
+
+				cancel()
+			}
+
+			if at > 1 {
+				t.Errorf("%d of 16 shards were on the new release in its stage of 5%%, and %d of 100 processes survived its crash", at, kept)
+			}
+		}, old.change)
+	})
+}
+
+func TestSlowTailOfACallingHandlerIsRolledBack(t *testing.T) {
+	t.Parallel()
+
+	for name, calls := range map[string]bool{"alone": false, "calling": true} {
+		t.Run(name, func(t *testing.T) {
+			var turns atomic.Int64
+
+			job := func(slow bool) func(*node.Turn, *node.Node) error {
+				return func(t *node.Turn, n *node.Node) (err error) {
+					if calls {
+						_, err = star.Call(t.Context(), n, t.Address().Key+"+", struct{}{})
+					}
+
+					if slow && turns.Add(1)%16 == 0 {
+						time.Sleep(time.Second)
+					}
+
+					return err
+				}
+			}
+			old := &build{star: true, work: job(false)}
+
+			simulate(t, func(s *site) {
+				old.self.Store(s.old[0].Node)
+				s.join(&build{star: true, work: job(true)})
+
+				stop := keepCalling(s.t.Context(), s.work)
+				defer stop()
+
+				s.Advance(20 * time.Second)
+				s.begin(30*time.Second, "latency")
+				s.Advance(2 * time.Minute)
+
+				if ro := s.latest(); ro.Phase != admin.RolledBack {
+					t.Errorf("the rollout is %s: %+v", ro.Phase, ro.Opinions)
+				}
+			}, old.change)
+		})
+	}
+}
+
+// The handler only sends to the new one, so none of its turns would fail.
+func TestSlowRollbackKeepsServing(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		var large atomic.Bool
+
+		old := &build{star: !differ, state: schema.MustDefine[counter]("counter", 1, schema.AfterLoad(func(*counter) error {
+			if large.Load() {
+				time.Sleep(250 * time.Millisecond)
+			}
+
+			return nil
+		}))}
+		next := &build{star: true, work: func(t *node.Turn, _ *node.Node) error { return star.Send(t, t.Address().Key, struct{}{}) }}
+
+		simulate(t, func(s *site) {
+			ctx := s.t.Context()
+
+			s.join(next)
+			s.settle(s.old[0].Admin().StartRollout(ctx, admin.StartRequest{
+				To: newRelease, Stages: []int{99, 100}, StageMS: time.Hour.Milliseconds(),
+			}))
+
+			for i := range 400 {
+				fleettest.Must(t, s.work(ctx, fmt.Sprint(i%8, "-", i/8)))
+			}
+
+			large.Store(true)
+
+			var calls, slowest atomic.Int64
+
+			stop := keepCalling(ctx, func(ctx context.Context, key string) error {
+				began := time.Now()
+				defer func() { calls.Add(1); slowest.Store(max(slowest.Load(), int64(time.Since(began)))) }()
+
+				return s.work(ctx, key)
+			})
+			began := time.Now()
+
+			s.abort()
+			s.AwaitWithin(10*time.Minute, "the rollback has ended", func() bool { return s.latest().Phase.Ended() })
+
+			took, failed := time.Since(began), stop()
+			t.Logf("the rollback took %v; %d calls, %d failed, the slowest took %v", took, calls.Load(), len(failed), time.Duration(slowest.Load()))
+
+			if len(failed) > 0 || time.Duration(slowest.Load()) > 10*time.Second {
+				t.Errorf("calls were held for most of the rollback: %v", failed[:min(1, len(failed))])
+			}
+		}, old.change)
+	})
+}
