@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -149,6 +151,8 @@ func TestFixOfTheHandlersDoesNotWait(t *testing.T) {
 	})
 }
 
+func defaultTimeouts(cfg *node.Config, _ *http.Server) { cfg.DrainTimeout = node.DefaultDrainTimeout }
+
 func TestRollbackReturnsClientsWhileAHandlerHangs(t *testing.T) {
 	withAndWithout(t, func(t *testing.T, differ bool) {
 		old := &build{star: differ}
@@ -157,7 +161,7 @@ func TestRollbackReturnsClientsWhileAHandlerHangs(t *testing.T) {
 			released := make(chan struct{})
 			defer close(released)
 
-			s.join(&build{work: func(*node.Turn, *node.Node) error { <-released; return nil }})
+			s.join(&build{work: func(*node.Turn, *node.Node) error { <-released; return nil }}, defaultTimeouts)
 			s.begin(0)
 			s.Advance(10 * time.Second)
 
@@ -174,7 +178,7 @@ func TestRollbackReturnsClientsWhileAHandlerHangs(t *testing.T) {
 			if took := time.Since(began); took > 10*time.Second {
 				t.Errorf("clients stayed on the aborted release for %v; the rollout is %s", took+settleTime, s.latest().Phase)
 			}
-		}, old.change)
+		}, old.change, defaultTimeouts)
 	})
 }
 
@@ -276,7 +280,7 @@ func TestShardsStayInTheirStageWithoutMirrors(t *testing.T) {
 		simulate(t, func(s *site) {
 			ctx := s.t.Context()
 			for i := range 100 {
-				fleettest.Must(t, s.work(ctx, fmt.Sprint(i)))
+				fleettest.Must(s.t, s.work(ctx, fmt.Sprint(i)))
 			}
 
 			n := s.join(&build{label: differ}, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.Traffic = false })
@@ -285,7 +289,7 @@ func TestShardsStayInTheirStageWithoutMirrors(t *testing.T) {
 			for i := range 100 {
 				resp, err := n.Request(ctx, http.MethodPost, fmt.Sprint(n.Addrs().Gateway, "/v1/call/counter/", i, "/read"), "{}")
 				if err != nil || resp.Status != http.StatusOK {
-					t.Fatalf("the query = %+v, %v", resp, err)
+					s.t.Fatalf("the query = %+v, %v", resp, err)
 				}
 			}
 
@@ -369,13 +373,13 @@ func TestSlowRollbackKeepsServing(t *testing.T) {
 		simulate(t, func(s *site) {
 			ctx := s.t.Context()
 
-			s.join(next)
+			s.join(next, defaultTimeouts)
 			s.settle(s.old[0].Admin().StartRollout(ctx, admin.StartRequest{
 				To: newRelease, Stages: []int{99, 100}, StageMS: time.Hour.Milliseconds(),
 			}))
 
 			for i := range 400 {
-				fleettest.Must(t, s.work(ctx, fmt.Sprint(i%8, "-", i/8)))
+				fleettest.Must(s.t, s.work(ctx, fmt.Sprint(i%8, "-", i/8)))
 			}
 
 			large.Store(true)
@@ -398,6 +402,119 @@ func TestSlowRollbackKeepsServing(t *testing.T) {
 
 			if len(failed) > 0 || time.Duration(slowest.Load()) > 10*time.Second {
 				t.Errorf("calls were held for most of the rollback: %v", failed[:min(1, len(failed))])
+			}
+		}, old.change, defaultTimeouts)
+	})
+}
+
+// A prometheus answers a query with 1 once it has counted something, and until then with an empty result.
+type prometheus struct{ counted atomic.Int64 }
+
+func (p *prometheus) RoundTrip(*http.Request) (*http.Response, error) {
+	result := ""
+	if p.counted.Load() > 0 {
+		result = `{"metric":{},"value":[1,"1"]}`
+	}
+
+	body := `{"status":"success","data":{"resultType":"vector","result":[` + result + `]}}`
+
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+// The gate on turns is that of docs/guides/gates.md.
+func TestURLGateGetsDataInTheFirstStage(t *testing.T) { //nolint:paralleltest // it replaces the default transport
+	defer func(former http.RoundTripper) { http.DefaultTransport = former }(http.DefaultTransport)
+
+	for _, c := range []struct {
+		name                   string
+		onTurns, removes, adds bool
+	}{
+		{name: "turns", onTurns: true},
+		{name: "turns after a removal", onTurns: true, removes: true},
+		{name: "requests"},
+		{name: "requests after an addition", adds: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := &prometheus{}
+			http.DefaultTransport = p
+
+			count := func(counts bool) error {
+				if counts {
+					p.counted.Add(1)
+				}
+
+				return nil
+			}
+			old, next := &build{star: c.removes}, &build{star: c.adds, work: func(*node.Turn, *node.Node) error { return count(c.onTurns) }}
+
+			simulate(t, func(s *site) {
+				v := &visitor{pause: 200 * time.Millisecond, visit: func(client int) {
+					s.ask(client, "GET /page")
+					_ = s.work(s.t.Context(), fmt.Sprint(client))
+				}}
+
+				s.deploy(v, next.change, route("/page", func(http.ResponseWriter, *http.Request) { _ = count(!c.onTurns) }),
+					func(cfg *node.Config, _ *http.Server) {
+						cfg.Rollout.Gates = []string{"http://127.0.0.1:9090/api/v1/query?query=q"}
+					})
+
+				if ro := s.visitUntil(v, ended); ro.Phase != admin.Completed {
+					t.Errorf("after five minutes, the rollout is %s in stage %d: %+v", ro.Phase, ro.Stage, ro.Opinions)
+				}
+			}, old.change)
+		})
+	}
+}
+
+func TestManualRolloutOfAServiceWithFewTurnsDoesNotPause(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old := &build{}
+
+		simulate(t, func(s *site) {
+			v := &visitor{pause: 20 * time.Millisecond, visit: func(client int) { s.ask(client, "GET /") }}
+
+			s.join(&build{star: differ})
+			s.begin(30*time.Second, "errors")
+
+			ro := s.visitUntil(v, func(ro *admin.Rollout) bool { return ro.Phase == admin.Paused || ro.Phase == admin.Baking })
+			if ro.Phase != admin.Baking {
+				t.Errorf("the rollout is %s in stage %d: %s", ro.Phase, ro.Stage, ro.Message)
+			}
+		}, old.change)
+	})
+}
+
+func TestCrashOfTheNewReleaseDoesNotStallTheOldOne(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old := &build{star: true, work: func(t *node.Turn, _ *node.Node) error { return star.Send(t, t.Address().Key, struct{}{}) }}
+
+		simulate(t, func(s *site) {
+			ctx := s.t.Context()
+			fleettest.Must(s.t, s.work(ctx, "a"))
+
+			n := s.join(&build{star: !differ}, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.Traffic = false })
+			s.begin(time.Hour)
+			s.Advance(settleTime)
+			s.Kill(n)
+
+			var calls, stalled atomic.Int64
+
+			stop := keepCalling(ctx, func(ctx context.Context, key string) error {
+				began := time.Now()
+				err := s.work(ctx, key)
+
+				if calls.Add(1); time.Since(began) > 10*time.Second {
+					stalled.Add(1)
+				}
+
+				return err
+			})
+			s.Advance(25 * time.Second)
+
+			if failed := stop(); len(failed) > 0 || stalled.Load() > 0 {
+				t.Errorf("of %d calls, %d took over 10 s and %d failed", calls.Load(), stalled.Load(), len(failed))
+			} else {
+				t.Logf("%d calls", calls.Load())
 			}
 		}, old.change)
 	})
