@@ -4,7 +4,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // noDataTimeout is how long a rollout waits beyond its stage time for gates that have no data, in milliseconds. It
@@ -60,9 +59,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 
 	switch {
 	case missing > 0 || share.Moving > 0:
-	case j.Verdict == gate.Pass, urgent,
-		j.Idle && notes.OrderOf(t, ro).Stages[ro.Stage].Shards == 0, // the service may have few clients, and many turns
-		ro.StageTime == ownership.StageHold:                         // the operator has resumed every stage that was held
+	case j.Verdict == gate.Pass, urgent, ro.StageTime == ownership.StageHold: // the operator has resumed every stage that was held
 		return advance(ro, ownership.Progressing, ro.Stage+1, "", at)
 	case at-ro.Updated >= stageTime(t, ro)+noDataTimeout:
 		return advance(ro, ownership.Paused, ro.Stage, j.Why, at)

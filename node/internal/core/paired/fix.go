@@ -10,6 +10,19 @@ func (c *Comparison) Fixes() bool {
 	return slices.ContainsFunc([]Class{Handler, Route, RPC, Live}, c.fixes)
 }
 
+// Broken reports whether the old release fails most of its recent runs of a class of entry points.
+func (c *Comparison) Broken(class Class) bool {
+	var control sample
+
+	for _, e := range c.sorted {
+		if e.class == class {
+			control.add(e.byKey.control.sum())
+		}
+	}
+
+	return control.actual.share(failures) > majority && control.actual.count(failures) >= minEvents
+}
+
 // Repaired returns an entry point that fails most runs on the old release and clearly fewer on the new one,
 // or "".
 func (c *Comparison) Repaired() string {

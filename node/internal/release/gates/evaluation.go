@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 )
@@ -26,6 +27,7 @@ type evaluation struct {
 	found    []finding   // the latest, by gate
 	pairing  *pairing    // compares the releases shard by shard; nil without an errors or latency gate
 	usage    resources.Monitor
+	stage    notes.Stage // the current one
 }
 
 func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
@@ -74,7 +76,7 @@ func (e *evaluation) evaluate(ctx context.Context, ro *ownership.Rollout, o *gat
 		j.Holds = j.Holds || e.found[i].holds
 	}
 
-	j.Fixes = (j.Verdict == gate.Pass || j.Idle) && e.pairing.usable() && e.pairing.comparison.Fixes()
+	j.Fixes = (j.Verdict == gate.Pass || j.Idle) && e.pairing.usable() && (e.pairing.comparison.Fixes() || e.delaysFix())
 
 	// The implicit gate is listed only when it has something to report.
 	if n := len(ro.Gates); len(each) > n && each[n].Verdict == gate.Pass && o.NewCrashes == 0 {
@@ -126,6 +128,10 @@ func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rol
 		}
 	case g.CountsTurns() && e.pairing.usable():
 		f = e.pairing.judge(g, o)
+
+		if former, _ := e.pairing.comparison.Totals(); f.idle && former >= gate.Enough {
+			e.deferToLaterStage(&f)
+		}
 	case g.CountsTurns():
 		f.verdict, f.why = g.Evaluate(o)
 		f.idle = o.Idle()
@@ -140,6 +146,8 @@ func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rol
 		f.verdict, f.why, err = e.prober.probe(ctx, g)
 		if err != nil {
 			f.why = fmt.Sprintf("%v: %s", err, name)
+		} else if f.verdict == gate.NoData {
+			e.deferToLaterStage(&f)
 		}
 	}
 

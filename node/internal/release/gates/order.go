@@ -6,7 +6,9 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
 // asOrdered returns a copy of a rollout with the actual wait after its current stage. Its percentages are those of the clients
@@ -27,6 +29,27 @@ func asOrdered(t *ownership.Table, ro *ownership.Rollout) ownership.Rollout {
 	}
 
 	return c
+}
+
+// deferToLaterStage passes a gate without data if the stage moves only shards or only clients. Its data may come from the other.
+func (e *evaluation) deferToLaterStage(f *finding) {
+	if (e.stage.Shards == 0) != (e.stage.Clients == 0) {
+		f.verdict, f.idle, f.why = gate.Pass, false, f.why+"; left to a later stage"
+	}
+}
+
+// delaysFix reports whether the old release is broken in a part that only a later stage replaces.
+func (e *evaluation) delaysFix() bool {
+	broken := e.pairing.comparison.Broken
+
+	switch {
+	case e.stage.Shards == 0 && e.stage.Clients > 0:
+		return broken(paired.Handler)
+	case e.stage.Clients == 0 && e.stage.Shards > 0:
+		return !broken(paired.Handler) && (broken(paired.Route) || broken(paired.RPC) || broken(paired.Live))
+	}
+
+	return false
 }
 
 // detours follows the shards for which calls wait. The time that those calls take says nothing about their release.

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 )
@@ -300,6 +301,12 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 			p.added = added
 		}
 	}
+
+	w.ev.Cluster.Table(func(t *ownership.Table) {
+		if stored, ok := t.Rollout(ro.Revision); ok {
+			c.evaluation.stage = notes.OrderOf(t, stored).Stages[ro.Stage]
+		}
+	})
 
 	j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
 	if j.Verdict == gate.Fail && rollout.Judged(ro) {
