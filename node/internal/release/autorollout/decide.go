@@ -307,9 +307,11 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 // leave the old release before its shards do.
 func demand(s notes.Stage) int { return int(max(s.Shards, s.Clients/2)) }
 
-// lacksData reports whether the last stage is next, and must wait for traffic or an operator.
+// lacksData reports whether the last shards are next, and must wait for traffic or an operator.
 func (v *View) lacksData(ro *ownership.Rollout) bool {
-	return v.Policy.RequireData && !v.Judged && len(ro.Gates) > 0 && ro.Stage+2 == len(ro.Stages)
+	rest := notes.OrderOf(v.Table, ro).Stages[ro.Stage:]
+
+	return v.Policy.RequireData && !v.Judged && len(ro.Gates) > 0 && rest[0].Shards < 100 && rest[1].Shards == 100
 }
 
 // passed reports whether the current stage has passed, and if not, why.
