@@ -43,15 +43,19 @@ func slowdowns(factor int, least time.Duration, share float64, cpu Contention) (
 }
 
 // Latency finds the handlers with a latency percentile, up to the 99th, that has grown by more than factor. For other
-// entry points, and handlers that call processes, it looks up to the 90th. The factor must be a power of two.
+// entry points, it looks up to the 90th. The factor must be a power of two.
 func (c *Comparison) Latency(factor int, cpu Contention) Findings {
-	ofHandlers := slowdowns(factor, minSlow, slowShare, cpu)
+	ofHandlers, ofCallers := slowdowns(factor, minSlow, slowShare, cpu), slowdowns(factor, minSlowRoute, slowShare, cpu)
 	ofRequests := slowdowns(factor, minSlowRoute, slowRouteShare, Contention{Most: routeHops * cpu.Most, Tail: routeHops * cpu.Tail})
 	bound := func(s selection) time.Duration { return edge(s.first() - slower).Round(time.Microsecond) }
 
 	return c.findings(func(e *entry, env surroundings) Finding {
 		measures := ofRequests
-		if e.class == Handler && !e.calls {
+
+		switch {
+		case e.calls:
+			measures = ofCallers
+		case e.class == Handler:
 			measures = ofHandlers
 		}
 
