@@ -16,6 +16,7 @@ import (
 func (s *Subsystem) addOrder(cfg *Config, c *core.Subsystem) {
 	s.Order = &order.Planner{
 		Cluster: c.Cluster, Peers: c.Peers, Contracts: c.Contracts, Kinds: c.Kinds.Kinds, Now: c.Lifecycle.Time,
+		Fits:    s.Preflight.Fits,
 		Clients: func() (passes, takes bool) { return s.Hijacked.Load() != nil, cfg.TakesTraffic && s.Passed.Opened() },
 		Returns: func(from, to string) (returns bool) {
 			c.Cluster.Table(func(t *ownership.Table) { returns = preflight.Returns(t, from, to) })

@@ -23,12 +23,15 @@ type Facts struct {
 	// Called lists the handlers and streams that the source release has called recently.
 	Called []string
 	Stages []uint8 // as requested
+	// Surge is the target's present percentage of the nodes that it will get, or 0 if it has all. Roomy is set if those have the
+	// memory for all shards.
+	Surge int
+	Roomy bool
 
 	Passes  bool // the source release passes clients to the target
 	Older   bool // a member runs Segue 0.6.0 or earlier
-	Partial bool // the target has fewer nodes than it will get
 	Waits   bool // the rollout waits between stages
-	Canary  bool // the first stage is limited to chosen processes
+	Held    bool // an operator holds its stages, or has limited the first to chosen processes
 	Returns bool // the rollout is a rollback or an undo
 	Exempt  bool // it must not be refused
 }
@@ -58,9 +61,9 @@ func Decide(f *Facts) (o notes.Ordering, refusal string) {
 	case !f.Passes:
 	case o.Adds && len(called) == 0 && !reverses:
 		o.Order = &admin.Order{First: admin.ShardsFirst, Reason: "release " + f.To + " adds " + brief(f.Added)}
-		o.Stages = shardsFirst(f.Stages, staged, f.Partial)
-	case !o.Removes, f.Canary, f.Older && len(f.Stages) > 1:
-	case f.Partial && (!staged || (!reverses && !slices.ContainsFunc(f.Called, f.Removed.Affects))): // spare the first new nodes
+		o.Stages = shardsFirst(f, staged)
+	case !o.Removes, (f.Held || f.Older) && len(f.Stages) > 1:
+	case f.Surge > 0 && (!staged || (!reverses && !slices.ContainsFunc(f.Called, f.Removed.Affects))): // spare the first new nodes
 	default:
 		o.Order = &admin.Order{First: admin.ClientsFirst, Reason: "release " + f.To + " removes " + brief(f.Removed)}
 		o.Stages = clientsFirst(f.Stages, staged)

@@ -23,7 +23,7 @@ func TestDecide(t *testing.T) {
 	removes := func(f *order.Facts) { f.Removed = contract.Gap{"list.clear": contract.Whole} }
 	dropsField := func(f *order.Facts) { f.Removed = contract.Gap{"list.clear": contract.Fields} }
 	called := func(f *order.Facts) { f.Called = []string{"list.clear"} }
-	partial := func(f *order.Facts) { f.Partial, f.Stages = true, []uint8{5, 33, 66, 100} }
+	partial := func(f *order.Facts) { f.Surge, f.Stages = 33, []uint8{5, 33, 66, 100} }
 	returns := func(f *order.Facts) { f.Returns = true }
 	older := func(f *order.Facts) { f.Older = true }
 
@@ -44,6 +44,9 @@ func TestDecide(t *testing.T) {
 		"no passed clients":        {edits(adds, func(f *order.Facts) { f.Passes = false }), "[]"},
 		"no waits":                 {edits(adds, func(f *order.Facts) { f.Waits = false }), "[{5 0} {50 0} {100 100}]"},
 		"partial addition":         {edits(adds, partial), "[{5 0} {33 0} {66 5} {66 33} {100 66} {100 100}]"},
+		"roomy partial addition":   {edits(adds, partial, func(f *order.Facts) { f.Roomy = true }), "[{5 0} {33 5} {66 33} {100 66} {100 100}]"},
+		"partial beside an older":  {edits(adds, partial, older), "[{5 0} {33 0} {66 0} {100 100}]"},
+		"held removal":             {edits(removes, func(f *order.Facts) { f.Held = true }), "[]"},
 		"partial removal":          {edits(removes, called, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},
 		"partial, unused removal":  {edits(removes, partial), "[]"},
 		"addition beside an older": {edits(adds, older), "[{5 0} {50 0} {100 100}]"},
@@ -79,7 +82,7 @@ func TestEveryOrderingIsAValidRolloutOfTheSameLength(t *testing.T) {
 		name := strings.Repeat("<", 1000)
 		f := &order.Facts{
 			To: "1.1.0", Stages: requested, Passes: true, Called: []string{name},
-			Waits: rapid.Bool().Draw(t, "waits"), Partial: rapid.Bool().Draw(t, "partial"),
+			Waits: rapid.Bool().Draw(t, "waits"), Surge: rapid.SampledFrom([]int{0, 33}).Draw(t, "surge"), Roomy: rapid.Bool().Draw(t, "roomy"),
 		}
 
 		if gap := (contract.Gap{name: contract.Whole, name + ".b": contract.Fields}); rapid.Bool().Draw(t, "adds") {
@@ -97,7 +100,7 @@ func TestEveryOrderingIsAValidRolloutOfTheSameLength(t *testing.T) {
 
 		for i, s := range o.Stages {
 			before := o.Before(i)
-			strict := (o.First() == admin.ShardsFirst && (s.Clients == 0 || s.Shards == 100 || f.Partial)) ||
+			strict := (o.First() == admin.ShardsFirst && (s.Clients == 0 || s.Shards == 100 || f.Surge > 0)) ||
 				(o.First() == admin.ClientsFirst && (s.Shards == 0 || s.Clients == 100))
 
 			if s == before || s.Shards < before.Shards || s.Clients < before.Clients || !strict || stored[i] == 0 || (i > 0 && stored[i] <= stored[i-1]) {

@@ -11,7 +11,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/shard/notes"
@@ -36,6 +35,8 @@ type Planner struct {
 	Now       func() clustertime.Instant
 	// Clients reports whether this node passes clients, and whether it takes them as the target of a rollout.
 	Clients func() (passes, takes bool)
+	// Fits reports whether the nodes of a release have the memory for all shards.
+	Fits func(ctx context.Context, release string) bool
 	// Returns reports whether moving between two releases is a rollback, and Exempt whether a release must not be refused.
 	Returns func(from, to string) bool
 	Exempt  func(release string) bool
@@ -89,7 +90,7 @@ func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canar
 
 	f := &Facts{
 		From: start.From, To: start.To, Added: without(next.Beyond(old), restart), Removed: without(old.Beyond(next), restart),
-		Stages: start.Stages, Waits: start.StageTime != 0, Canary: canary,
+		Stages: start.Stages, Waits: start.StageTime != 0, Held: canary || start.StageTime == ownership.StageHold,
 		Returns: start.Undoes != 0 || p.Returns(start.From, start.To), Exempt: p.Exempt(start.To),
 	}
 	if f.Added == nil && f.Removed == nil {
@@ -97,9 +98,9 @@ func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canar
 	}
 
 	if auto, ok := rollout.AutomaticOf(&ownership.Rollout{Request: start.Request}); ok {
-		p.Cluster.Table(func(t *ownership.Table) {
-			f.Partial = len(placement.Eligible(t, placement.OfRelease(f.To))) < auto.Replicas
-		})
+		if _, nodes := p.Peers.SplitByRelease(f.To); len(nodes) < auto.Replicas {
+			f.Surge, f.Roomy = max(1, all*len(nodes)/auto.Replicas), p.Fits(ctx, f.To)
+		}
 	}
 
 	p.survey(ctx, f)

@@ -4,16 +4,12 @@ import "github.com/segue-cluster/segue/internal/shard/notes"
 
 const all = 100
 
-// shardsFirst returns stages in which the clients follow once all shards have moved. In a partial surge, old nodes stop as the shards
-// leave them, so enough clients follow earlier that the remaining ones get at most twice their load.
-func shardsFirst(percentages []uint8, staged, partial bool) (list []notes.Stage) {
-	clients := uint8(0)
+// shardsFirst returns stages in which the clients follow once all shards have moved, or earlier as [Facts.earlyClients] demands.
+func shardsFirst(f *Facts, staged bool) (list []notes.Stage) {
+	percentages, clients := f.Stages, uint8(0)
 
 	for _, shards := range percentages {
-		goal, begun := 0, len(list)
-		if partial || shards == all {
-			goal = 2*int(shards) - all
-		}
+		goal, begun := f.earlyClients(int(shards)), len(list)
 
 		for _, p := range percentages {
 			if int(clients) < goal && p > clients && (staged || int(p) >= goal) {
@@ -28,6 +24,22 @@ func shardsFirst(percentages []uint8, staged, partial bool) (list []notes.Stage)
 	}
 
 	return list
+}
+
+// earlyClients returns the least percentage of the clients that follows a percentage of the shards. In a partial surge, old nodes stop
+// as the shards leave them. The remaining ones must get at most twice their load, and the routes should be tried before the first
+// one stops. The calls of early clients move shards ahead of their stage, which needs memory and nodes that know the ordering.
+func (f *Facts) earlyClients(shards int) int {
+	switch {
+	case shards == all:
+		return all
+	case f.Surge == 0, f.Older:
+		return 0
+	case f.Roomy && shards >= f.Surge:
+		return max(1, 2*shards-all)
+	}
+
+	return 2*shards - all
 }
 
 // clientsFirst returns stages in which the shards follow once all clients have moved.

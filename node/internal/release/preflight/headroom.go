@@ -68,6 +68,16 @@ func machineMemory(meminfo string) uint64 {
 	return 0
 }
 
+// Fits reports whether nothing suggests that the nodes of a release lack the memory for all shards.
+func (pf *Checker) Fits(ctx context.Context, release string) bool {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	from, to := pf.Peers.SplitByRelease(release)
+
+	return len(to) > 0 && pf.headroomWarning(ctx, from, to) == ""
+}
+
 // headroomWarning returns a warning if the sources use more memory than the targets have free, or would have
 // after the loss of one. It returns "" if the state fits or a figure is unknown.
 func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Member) string {
