@@ -17,7 +17,8 @@ import (
 
 const (
 	redialEvery = 500 * time.Millisecond
-	pollEvery   = 100 * time.Millisecond // between two readings of the split while the node is joining
+	pollEvery   = 100 * time.Millisecond // between two readings of the split while the node is joining, or clients linger
+	maxLinger   = 3 * time.Second        // see [Split].Lingers
 )
 
 // An offer asks a peer to take requests in one role.
@@ -70,8 +71,19 @@ func (s *Splitter) Run(ctx context.Context) {
 
 	retire := map[offer]context.CancelFunc{}
 
+	var lingering time.Time
+
 	for accepted := s.cfg.Accepted; ctx.Err() == nil; {
 		split, changed := s.cfg.Split()
+
+		switch {
+		case !split.Lingers:
+			lingering = time.Time{}
+		case lingering.IsZero():
+			lingering = time.Now()
+		case time.Since(lingering) >= maxLinger:
+			split.Percent, split.Lingers = split.Final, false
+		}
 
 		s.update(ctx, func() {
 			s.split = split
@@ -95,7 +107,7 @@ func (s *Splitter) Run(ctx context.Context) {
 		}
 
 		var poll <-chan time.Time
-		if split.Joining {
+		if split.Joining || split.Lingers {
 			poll = time.After(pollEvery)
 		}
 

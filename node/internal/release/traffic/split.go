@@ -27,6 +27,11 @@ type Split struct {
 	Percent  int  // share of the clients that belong to To
 	Retries  bool // an asset that gets 404 from one of the two releases is tried on the other
 
+	// Lingers is set while clients wait for the shards to leave a release that is being rolled back or undone. They end up with
+	// the share Final, and do not wait for long.
+	Lingers bool
+	Final   int
+
 	// Barred is set if the node must not serve clients in place of another release, because it is not ready or was rejected.
 	Barred bool
 	// Joining is set if the node does not know the releases yet. Its clients wait.
@@ -68,7 +73,7 @@ func SplitOf(t *ownership.Table, self Standing) Split {
 	s.Own = me.Release
 
 	for _, release := range [...]string{s.From, s.To} {
-		if release == s.Own || (s.Share(release) == 0 && !s.Retries) {
+		if release == s.Own || (s.Share(release) == 0 && !s.Retries && !s.Lingers) {
 			continue
 		}
 
@@ -123,7 +128,13 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 	if len(t.Rollouts) > 0 {
 		ro = &t.Rollouts[len(t.Rollouts)-1]
 		s = Split{Revision: ro.Revision, From: ro.From, To: ro.To, Percent: rollout.ClientShare(t, ro)}
-		s.Retries = (s.Percent > 0 || aboutToShare(t, ro)) && ro.Undoes == 0
+		s.Retries = (s.Percent > 0 || aboutToShare(t, ro)) && ro.Undoes == 0 && !ro.Back()
+
+		if !ro.Back() {
+			s.Final = int(notes.OrderOf(t, ro).Stages[ro.Stage].Clients)
+		}
+
+		s.Lingers = (ro.Back() || (ro.Undoes != 0 && !ro.Phase.Ended())) && s.Percent != s.Final && notes.OrderOf(t, ro).Order != nil
 	}
 
 	directed := ro != nil && applies(t, ro, me)
