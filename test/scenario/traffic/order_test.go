@@ -286,12 +286,12 @@ func TestNewNodeWaitsForItsRolloutButItsHookDoesNot(t *testing.T) {
 			s.t.Errorf("the call of the hook = %v, want a refusal", err)
 		}
 	}, func(cfg *node.Config, _ *http.Server) {
-		cfg.AutoRollout = true
+		cfg.AutoRollout, cfg.CallTimeout = true, 3*time.Second
 		cfg.RolloutHooks.BeforeMove.Func = func(ctx context.Context, _ admin.HookCall) error {
 			_, err := star.Call(ctx, <-nodes, "a", struct{}{})
 			inHook <- err
 
-			time.Sleep(2 * node.DefaultCallTimeout)
+			time.Sleep(2 * cfg.CallTimeout)
 
 			return nil
 		}

@@ -24,6 +24,8 @@ const (
 	shardPoll = 20 * time.Millisecond
 	// replyPatience is how long a call waits for a rollout to start, only to get the new fields of its reply.
 	replyPatience = time.Second
+	// hookPatience limits the whole wait of a call once a hook is running.
+	hookPatience = 10 * time.Second
 )
 
 var errAwaitsShard = fmt.Errorf("waiting for its shard to move to this release: %w", segue.ErrNotYetServed)
@@ -154,11 +156,14 @@ func (rt *Router) prospect(ctx context.Context, q *Request, n need) ahead.Prospe
 
 	p, waited := rt.Ahead.Need(ctx, q.shard, q.asked), time.Since(q.began)
 	_, limited := ctx.Deadline()
+	pending := p == ahead.Expected || p == ahead.Prepared
 
 	switch {
-	case n == needsReply && (waited > time.Until(q.until) || (p == ahead.Expected && waited > replyPatience)):
+	case n == needsReply && (waited > time.Until(q.until) || (pending && waited > replyPatience)):
 		return ahead.Stays // a reply with default values is better than none
-	case p == ahead.Expected && !limited:
+	case p == ahead.Prepared && waited > hookPatience:
+		return ahead.Stays
+	case pending && !limited:
 		q.until = time.Now().Add(rt.CallTimeout)
 	}
 

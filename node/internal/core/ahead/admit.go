@@ -13,6 +13,9 @@ import (
 // lastChance is the remaining time at which a call is no longer held back. Its handler may not need what is leaving.
 const lastChance = 500 * time.Millisecond
 
+// briefly is how long the handlers of a shard are held back unless they are known to wait for a callee that is leaving.
+const briefly = 3 * time.Second
+
 // AdmitTurn returns an error that matches [segue.ErrRetry] if a handler should rather run on the release to which its shard is
 // going. The request is empty for a timer, and expires is zero without a deadline.
 func (m *Mover) AdmitTurn(shard segue.ShardID, addr segue.Address, h *kind.Handler, req *handoff.Request, expires int64) error {
@@ -23,10 +26,17 @@ func (m *Mover) AdmitTurn(shard segue.ShardID, addr segue.Address, h *kind.Handl
 
 	patient := expires == 0 || time.Duration(expires-m.clock()) >= lastChance
 
-	// Until shards move, nested calls run, so that the turns which are under way can end. In a rollback all shards are about to move,
-	// so a handler that has hardly run loses little by waiting.
-	losesCallee := patient && (req.Callers == "" || v.begun) && v.lost != nil &&
-		((v.returns && !h.Familiar()) || h.Reaches(func(callee *kind.Handler) bool { return v.lost.Affects(callee.FullName) }))
+	// Until shards move, nested calls run, so that the turns which are under way can end.
+	affected := patient && (req.Callers == "" || v.begun) && v.lost != nil
+	reaches := affected && h.Reaches(func(callee *kind.Handler) bool { return v.lost.Affects(callee.FullName) })
+	// In a rollback all shards are about to move, so a handler that has hardly run loses little by waiting.
+	losesCallee := reaches || (affected && v.returns && !h.Familiar())
+
+	if losesCallee && (!reaches || !h.Waits()) { // its turn is unlikely to fail
+		since, _ := m.held.LoadOrStore(shard, m.clock())
+		losesCallee = time.Duration(m.clock()-since.(int64)) < briefly
+	}
+
 	early := v.awaits(h.FullName, req.Body.Version) || (patient && v.awaits(contract.Reply(h.FullName), req.Want))
 
 	if !losesCallee && !early {

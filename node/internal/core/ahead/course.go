@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
@@ -50,7 +51,8 @@ func courseOf(t *ownership.Table) course {
 	held := canary || o.Wait(ro.Stage, ro.StageTime) == ownership.StageHold
 	running := c.active && ro.Phase != ownership.Paused
 
-	c.open = running && shards > 0 && !held && (o.Adds || o.Removes) && !o.Older
+	// Without a bake, the stage limits the state that a crash of the new release can lose.
+	c.open = running && shards > 0 && !held && (ro.Bake > 0 || c.returns) && (o.Adds || o.Removes) && !o.Older
 	c.leaving = c.open || (running && shards == 100)
 
 	return c
@@ -67,6 +69,7 @@ type Prospect uint8
 const (
 	Stays    Prospect = iota
 	Expected          // the release has yet to start its rollout
+	Prepared          // the release runs its before_move hook, which may be waiting for the caller
 	Wanted            // the shard moves once that is requested
 	Assigned          // it is on its way, or has just arrived
 	Moving            // its processes are being handed over
@@ -84,6 +87,7 @@ func (c *course) prospect(t *ownership.Table, release string, shard segue.ShardI
 		return Stays
 	case s.Session.Moves() && of(s.Session.To):
 		return Moving
+	case !receives(t, release):
 	case of(s.Assigned), c.leaving && !c.open:
 		return Assigned
 	case c.open:
@@ -91,4 +95,11 @@ func (c *course) prospect(t *ownership.Table, release string, shard segue.ShardI
 	}
 
 	return Stays
+}
+
+// receives reports whether a node of a release can take a shard now.
+func receives(t *ownership.Table, release string) bool {
+	return len(placement.Eligible(t, func(m *ownership.Member) bool {
+		return m.Release == release && !m.Suspended && !t.Profiles[m.Node].Declines()
+	})) > 0
 }

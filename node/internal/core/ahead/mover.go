@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
@@ -34,6 +35,8 @@ type Mover struct {
 
 	view   atomic.Pointer[view]
 	warned sync.Map // the names of the messages and replies whose dropped values were logged
+
+	held sync.Map // segue.ShardID -> when a turn in it was first held back on this course, by the clock
 
 	wake   chan struct{}
 	mu     sync.Mutex // guards wanted
@@ -82,7 +85,9 @@ func (m *Mover) Follow(ctx context.Context) {
 			v.removed = origin.Beyond(own)
 		}
 
-		m.view.Store(v)
+		if last := m.view.Swap(v); last.revision != v.revision || last.to != v.to {
+			m.held.Clear()
+		}
 
 		select {
 		case <-changed:
@@ -100,7 +105,14 @@ func (m *Mover) Need(ctx context.Context, shard segue.ShardID, owner segue.NodeI
 	started := c.active && (c.to == release || c.from == release)
 
 	if p == Stays && !started && ctx.Value(hookKey{}) == nil && m.Expects != nil && m.Expects() {
-		return Expected
+		p = Expected
+
+		m.cluster.Table(func(t *ownership.Table) {
+			hook := notes.Hooks.Of(t.NextRevision(), admin.BeforeMove).Read(t).Value
+			if hook.State == admin.HookPending || hook.State == admin.HookRunning {
+				p = Prepared
+			}
+		})
 	}
 
 	m.request(&c, p, shard)
@@ -110,9 +122,13 @@ func (m *Mover) Need(ctx context.Context, shard segue.ShardID, owner segue.NodeI
 
 // prospect reads the table, which may be newer than the view.
 func (m *Mover) prospect(release string, shard segue.ShardID, owner segue.NodeID) (c course, p Prospect) {
+	profiles := m.cluster.Restricted()
+
 	m.cluster.Table(func(t *ownership.Table) {
-		c = courseOf(t)
-		p = c.prospect(t, release, shard, owner)
+		if _, member := t.Members[m.cluster.ID()]; member { // the table of a node that has left is frozen
+			c = courseOf(t)
+			p = c.prospect(t.WithProfiles(profiles), release, shard, owner)
+		}
 	})
 
 	return c, p
