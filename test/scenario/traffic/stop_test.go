@@ -206,10 +206,10 @@ func TestLastHostServesOpenRequestsAndSavesInTime(t *testing.T) {
 			n := s.startPolled(oldRelease, kept)
 			s.tally(n, 1)
 
-			poll, endless := s.open(n, http.MethodGet, target(n, "/poll/18s")), s.open(n, http.MethodGet, target(n, "/poll/1h"))
+			poll, endless := s.open(n, http.MethodGet, target(n, "/poll/4s")), s.open(n, http.MethodGet, target(n, "/poll/1h"))
 
 			n.Terminate()
-			s.Advance(28 * time.Second) // less than the default grace period of Kubernetes
+			s.Advance(9 * time.Second) // less than the default grace period of Docker
 			s.Kill(n)
 			s.want(name, <-poll, "200 1.0.0 2 <nil>")
 			<-endless

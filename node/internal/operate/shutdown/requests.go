@@ -8,24 +8,18 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
-// The parts of the drain timeout for which the only host goes on serving open requests. If it has state to save afterwards, the
-// default of 20 s leaves time for that even within the 30 s that Kubernetes grants by default.
-const (
-	requestsPart       = 2
-	requestsBeforeSave = 15
-)
+// requestsPart is the part of the drain timeout for which the only host goes on serving open requests.
+const requestsPart = 2
 
 // awaitRequests delays the drain of the only host while requests are open, because no other node could serve their calls. There is no
-// handoff to delay then, and the wait ends as soon as a host joins.
+// handoff to delay then, and the wait ends as soon as a host joins. A host with state to save does not wait, because its supervisor
+// may grant less than the drain timeout.
 func (dr *Drainer) awaitRequests(ctx context.Context) {
-	if dr.Busy == nil {
+	if dr.Busy == nil || dr.KeepState || dr.Writer != nil || dr.Restorer.Latest() != 0 {
 		return
 	}
 
 	limit := dr.DrainTimeout / requestsPart
-	if dr.KeepState || dr.Writer != nil || dr.Restorer.Latest() != 0 {
-		limit = dr.DrainTimeout / requestsBeforeSave
-	}
 
 	for by := time.Now().Add(limit); dr.Busy() && dr.onlyHost() && time.Now().Before(by) && clock.Pause(ctx, successorPoll); {
 	}
