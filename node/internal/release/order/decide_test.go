@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 		"no passed clients":        {edits(adds, func(f *order.Facts) { f.Passes = false }), "[]"},
 		"no waits":                 {edits(adds, func(f *order.Facts) { f.Waits = false }), "[{5 0} {50 0} {100 100}]"},
 		"partial addition":         {edits(adds, partial), "[{5 0} {33 0} {66 5} {66 33} {100 66} {100 100}]"},
-		"roomy partial addition":   {edits(adds, partial, func(f *order.Facts) { f.Roomy = true }), "[{5 0} {33 5} {66 33} {100 66} {100 100}]"},
+		"roomy partial addition":   {edits(adds, partial, func(f *order.Facts) { f.Roomy = true }), "[{5 0} {33 5} {33 33} {66 33} {100 66} {100 100}]"},
 		"partial beside an older":  {edits(adds, partial, older), "[{5 0} {33 0} {66 0} {100 100}]"},
 		"held removal":             {edits(removes, func(f *order.Facts) { f.Held = true }), "[]"},
 		"partial removal":          {edits(removes, called, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},

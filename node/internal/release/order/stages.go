@@ -36,7 +36,7 @@ func (f *Facts) earlyClients(shards int) int {
 	case f.Surge == 0, f.Older:
 		return 0
 	case f.Roomy && shards >= f.Surge:
-		return max(1, 2*shards-all)
+		return max(f.Surge, 2*shards-all)
 	}
 
 	return 2*shards - all
