@@ -99,18 +99,29 @@ func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (
 		}
 	}
 
+	return rt.convert(q, owner, offer, n)
+}
+
+// convert returns the body of a request that is to run on an owner's release.
+func (rt *Router) convert(q *Request, owner segue.NodeID, offer *peer.Offer, n need) (handoff.Body, error) {
 	body := q.Body
-	if q.Message == nil || (n != needsField && q.Message.Head() == q.Message.Oldest) {
+	if q.Message == nil || (q.Message.Head() == q.Message.Oldest && (offer == nil || offer.Lacks == nil)) {
 		return body, nil
 	}
 
 	var err error
 
-	switch v, known := rt.Peers.Head(owner, q.Message.Name()); {
+	v, known := rt.Peers.Head(owner, q.Message.Name())
+
+	switch {
 	case n == needsField:
 		err = rt.Offer(q, &body, v)
 	case known:
 		err = unconvertible(q.Message.Downgrade(&body, v))
+	}
+
+	if !known && offer != nil && offer.Lacks[q.Message.Name()] == contract.Fields {
+		body = handoff.Body{Name: body.Name} // the owner expects no content, and would hold the request back for it
 	}
 
 	return body, err

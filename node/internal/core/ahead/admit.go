@@ -46,7 +46,8 @@ func (m *Mover) AdmitTurn(shard segue.ShardID, addr segue.Address, h *kind.Handl
 	route, quarantined := m.cluster.Route(shard, addr)
 	c, p := m.prospect(v.to, shard, route.Owner)
 
-	if quarantined || p == Stays || (!losesCallee && p != Moving) {
+	// The caller of an early request has seen the shard's session, but this node may only have seen its assignment.
+	if quarantined || p == Stays || (!losesCallee && p == Wanted) {
 		return nil
 	}
 

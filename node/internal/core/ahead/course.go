@@ -100,6 +100,8 @@ func (c *course) prospect(t *ownership.Table, release string, shard segue.ShardI
 // receives reports whether a node of a release can take a shard now.
 func receives(t *ownership.Table, release string) bool {
 	return len(placement.Eligible(t, func(m *ownership.Member) bool {
-		return m.Release == release && !m.Suspended && !t.Profiles[m.Node].Declines()
+		p := t.Profiles[m.Node] // it may be outdated, and show the node as it was while it joined
+
+		return m.Release == release && !m.Suspended && !p.LowMemory && p.StorageFault == ""
 	})) > 0
 }
