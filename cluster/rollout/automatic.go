@@ -69,18 +69,14 @@ func Outcome(ro *ownership.Rollout) string {
 		return ro.Reason
 	}
 
-	if _, ok := AutomaticOf(ro); ok && ro.Phase == ownership.Gating && !strings.HasSuffix(ro.Message, awaitsNodes) {
+	if _, ok := AutomaticOf(ro); ok && ro.Phase == ownership.Gating && !wiretext.IsAwaitsNodes(ro.Message) {
 		// Ignore the stored message: a leader of Segue 0.1.0 takes MaxStageTime literally, and writes that the
 		// next stage starts in a week.
-		return automaticWait(fmt.Sprintf("%d%%", ro.Stages[ro.Stage]))
+		return wiretext.AwaitsNodes(fmt.Sprintf("%d%%", ro.Stages[ro.Stage]))
 	}
 
 	return ro.Message
 }
-
-const awaitsNodes = "; continuing once this stage has passed and enough new nodes have joined"
-
-func automaticWait(stage string) string { return "reached " + stage + awaitsNodes }
 
 // Withdrawn reports whether a rollout went back only because its target's nodes were stopped.
 func Withdrawn(ro *ownership.Rollout) bool {

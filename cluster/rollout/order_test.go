@@ -113,16 +113,22 @@ func TestNeededShardMovesAheadWithoutDelayingItsStage(t *testing.T) {
 	setNote(s, notes.Needed.Of(1), []segue.ShardID{needed})
 
 	s.table.Profiles = map[segue.NodeID]ownership.Profile{target: {LowMemory: true}}
-	if s.step(2000); !s.table.Shards[needed].Assigned.IsZero() {
+	s.step(2000)
+
+	if !s.table.Shards[needed].Assigned.IsZero() {
 		t.Error("a node that is short of memory got a shard ahead of its stage")
 	}
 
 	s.table.Profiles = nil
-	if s.step(2000); s.table.Shards[needed].Assigned != target || rollout.ShareOf(s.table, next).Moving != 1 {
+	s.step(2000)
+
+	if s.table.Shards[needed].Assigned != target || rollout.ShareOf(s.table, next).Moving != 1 {
 		t.Fatalf("the shards are %+v, want only shard %d on its way", s.table.Shards, needed)
 	}
 
-	if s.step(5000); s.table.Rollouts[0].Stage != 1 {
+	s.step(5000)
+
+	if s.table.Rollouts[0].Stage != 1 {
 		t.Errorf("the rollout is %+v, want its next stage", s.table.Rollouts[0])
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // MaxStageTime is the longest wait between stages, in milliseconds: one week.
@@ -15,7 +16,8 @@ const MaxStageTime = MaxBake
 // reached ends a stage that is not the last one.
 func reached(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	o := notes.OrderOf(t, ro)
-	done, next, wait := o.Describe(ro.Stage), o.Describe(ro.Stage+1), o.Wait(ro.Stage, ro.StageTime)
+	done, next := o.Describe(ro.Stage), o.Describe(ro.Stage+1)
+	wait := o.Wait(ro.Stage, ro.StageTime)
 
 	switch wait {
 	case 0:
@@ -25,7 +27,7 @@ func reached(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.C
 	}
 
 	if _, ok := AutomaticOf(ro); ok {
-		return advance(ro, ownership.Gating, ro.Stage, automaticWait(done), now)
+		return advance(ro, ownership.Gating, ro.Stage, wiretext.AwaitsNodes(done), now)
 	}
 
 	message := fmt.Sprintf("reached %s; continuing to %s at %s UTC", done, next, time.UnixMilli(now+wait).UTC().Format(time.DateTime))

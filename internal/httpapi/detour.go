@@ -28,8 +28,8 @@ func (g *gateway) detour(r *http.Request, need *Need) Pass {
 
 // passCall passes a call whose body has been read. It returns nil if this node must run the call.
 func passCall(w http.ResponseWriter, r *http.Request, pass Pass, body []byte) error {
-	r = r.Clone(r.Context())
-	r.Body, r.ContentLength, r.TransferEncoding, r.Trailer = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil, nil
+	r = withoutBody(r.Context(), r).Clone(r.Context())
+	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	r.Header.Del("Expect")
 
 	switch sent, err := pass(w, r); {
@@ -67,7 +67,8 @@ func (g *gateway) passStream(w http.ResponseWriter, r *http.Request, need *Need)
 
 func withoutBody(ctx context.Context, r *http.Request) *http.Request {
 	r = r.WithContext(ctx)
-	r.Body, r.ContentLength, r.TransferEncoding, r.Trailer = http.NoBody, 0, nil, nil
+	r.Body, r.ContentLength = http.NoBody, 0
+	r.TransferEncoding, r.Trailer = nil, nil
 
 	return r
 }

@@ -175,7 +175,8 @@ func (f *File) addition(release string) string {
 			case v.Since != release:
 			case i == 0:
 				return k.Name
-			case strings.Contains(k.Name, ".") && slices.ContainsFunc(v.Step.Ops, func(op schema.OpDoc) bool { return op.Loss.In(schema.Down) }):
+			case strings.Contains(k.Name, ".") &&
+				slices.ContainsFunc(v.Step.Ops, func(op schema.OpDoc) bool { return op.Loss.In(schema.Down) }):
 				return "a field to " + k.Name
 			}
 		}

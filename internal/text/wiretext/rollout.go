@@ -66,3 +66,11 @@ const CheckIncomplete = "cannot check yet whether this release can take the clus
 
 // IsCheckIncomplete recognizes [CheckIncomplete].
 func IsCheckIncomplete(reason string) bool { return strings.HasPrefix(reason, CheckIncomplete) }
+
+const awaitsNodes = "; continuing once this stage has passed and enough new nodes have joined"
+
+// AwaitsNodes is the message of an automatic rollout that has reached a stage.
+func AwaitsNodes(stage string) string { return "reached " + stage + awaitsNodes }
+
+// IsAwaitsNodes recognizes [AwaitsNodes].
+func IsAwaitsNodes(message string) bool { return strings.HasSuffix(message, awaitsNodes) }

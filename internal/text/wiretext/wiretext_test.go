@@ -33,6 +33,7 @@ func TestTextsAreAsReleased(t *testing.T) {
 		"superseded": {wiretext.Superseded("1.2.0"), wiretext.IsSuperseded},
 		"no node":    {wiretext.NoNodeLeft("1.2.0"), func(s string) bool { return wiretext.IsNoNodeLeft(s, "1.2.0") }},
 		"too few":    {wiretext.TooFewTurns("new", 7, 100), wiretext.IsTooFewTurns},
+		"awaits":     {wiretext.AwaitsNodes("50%"), wiretext.IsAwaitsNodes},
 		"checks":     {wiretext.WaitingForChecks, wiretext.IsWaiting},
 		"hook":       {wiretext.WaitingForHook, wiretext.IsWaiting},
 		"answers":    {wiretext.WaitingForAnswers, wiretext.IsWaiting},

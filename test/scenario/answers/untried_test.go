@@ -33,7 +33,8 @@ func TestVerdictNamesNewHandlersThatNeverRan(t *testing.T) {
 		b.Eventually(func() (err error) {
 			b.checkAll(b.old)
 
-			if ro, err = b.Admin().Rollout(t.Context(), 1); err != nil || ro.Phase != admin.Baking {
+			ro, err = b.Admin().Rollout(t.Context(), 1)
+			if err != nil || ro.Phase != admin.Baking {
 				return fmt.Errorf("rollout is %s: %w", ro.Phase, err)
 			}
 

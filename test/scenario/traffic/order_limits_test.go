@@ -41,7 +41,9 @@ type build struct {
 
 func (b *build) change(cfg *node.Config, _ *http.Server) {
 	options := []node.KindOption{work.On(func(t *node.Turn, c *counter, _ struct{ Job int64 }) (counter, error) {
-		if c.N++; b.work != nil {
+		c.N++
+
+		if b.work != nil {
 			return *c, b.work(t, b.self.Load())
 		}
 
@@ -503,7 +505,9 @@ func TestCrashOfTheNewReleaseDoesNotStallTheOldOne(t *testing.T) {
 				began := time.Now()
 				err := s.work(ctx, key)
 
-				if calls.Add(1); time.Since(began) > 10*time.Second {
+				calls.Add(1)
+
+				if time.Since(began) > 10*time.Second {
 					stalled.Add(1)
 				}
 

@@ -87,8 +87,8 @@ func (src *source) writeMarks(at *site, ops []op, added []string) {
 	var names []string
 
 	for _, name := range slices.Concat(before, added) {
-		if name = currentName(message, name, ops); name != "" && !slices.Contains(names, name) {
-			names = append(names, name)
+		if current := currentName(message, name, ops); current != "" && !slices.Contains(names, current) {
+			names = append(names, current)
 		}
 	}
 

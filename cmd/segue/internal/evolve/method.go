@@ -91,6 +91,7 @@ func (c *change) sharesTypeWithUnchanged() bool {
 // declareSteps adds the method Steps, with its first step.
 func (d *draft) declareSteps(at slot, step string) {
 	d.add(edit{at.end, at.end, fmt.Sprintf(
-		"\n// Steps converts older versions of %s, for every handler that uses it.\nfunc (%[1]s) Steps() %[2]s {\nreturn %[2]s{\n%[3]s,\n}\n}\n",
+		"\n// Steps converts older versions of %s, for every handler that uses it.\n"+
+			"func (%[1]s) Steps() %[2]s {\nreturn %[2]s{\n%[3]s,\n}\n}\n",
 		at.receiver, d.qualify(schemaPath)+"Steps["+at.receiver+"]", step)})
 }

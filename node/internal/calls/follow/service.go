@@ -111,7 +111,8 @@ func ask[R, Q any](
 	q := s.Router.Acquire()
 	defer s.Router.Release(q)
 
-	q.Addr, q.Stream, q.Query = t.Addr, t.Addr.Kind+"."+t.Stream, query
+	q.Addr, q.Query = t.Addr, query
+	q.Stream = t.Addr.Kind + "." + t.Stream
 	s.Names[t.Addr.Kind].NoteRead(q.Stream, time.Now())
 
 	if query != nil {

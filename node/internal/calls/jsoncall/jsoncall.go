@@ -75,7 +75,8 @@ func Fill(q *router.Request, h *kind.Handler, message string, body []byte, form 
 		return kind.RefuseInternal(q.Addr.Kind, message)
 	}
 
-	q.ReadOnly, q.Handler, q.Message = h.Query, h, h.Message
+	q.ReadOnly = h.Query
+	q.Handler, q.Message = h, h.Message
 
 	from, err := h.Message.Resolve(form.Message)
 	if err != nil {

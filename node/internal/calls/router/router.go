@@ -269,7 +269,9 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 		return ownerAway(rt.Cluster, q.shard, owner)
 	}
 
-	req.Body, q.asked, q.early = q.Body, owner, false
+	req.Body = q.Body
+
+	q.asked, q.early = owner, false
 	if quarantined {
 		q.asked = segue.NodeID{}
 	}

@@ -37,8 +37,8 @@ func courseOf(t *ownership.Table) course {
 	c.returns = ro.Undoes != 0 || ro.Back()
 
 	if ro.Back() || ro.Phase == ownership.RolledBack {
-		c.from, c.to, c.leaving = ro.To, ro.From, c.active
-		c.begun = assignsTo(t, c.to)
+		c.from, c.to = ro.To, ro.From
+		c.leaving, c.begun = c.active, assignsTo(t, c.to)
 
 		return c
 	}

@@ -59,7 +59,8 @@ func StepsOf(all *schema.Registry) Steps {
 			continue
 		}
 
-		oldest.Head, oldest.Fingerprints, oldest.Exits = oldest.Oldest, oldest.Fingerprints[:1], nil
+		oldest.Head, oldest.Fingerprints = oldest.Oldest, oldest.Fingerprints[:1]
+		oldest.Exits = nil
 		steps[name] = latestOf(s.Plan(oldest).Up)
 	}
 

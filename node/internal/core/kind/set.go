@@ -43,7 +43,8 @@ func (s *Set) numbered(k *Kind) *Kind {
 
 	for name, shared := range k.Handlers {
 		h := *shared
-		h.ID, h.FullName, h.usage = s.nextID(), k.Name+"."+name, newUsage()
+		h.ID, h.FullName = s.nextID(), k.Name+"."+name
+		h.usage = newUsage()
 		own.Handlers[name] = &h
 	}
 

@@ -34,7 +34,8 @@ func asOrdered(t *ownership.Table, ro *ownership.Rollout) ownership.Rollout {
 // deferToLaterStage passes a gate without data if the stage moves only shards or only clients. Its data may come from the other.
 func (e *evaluation) deferToLaterStage(f *finding) {
 	if (e.stage.Shards == 0) != (e.stage.Clients == 0) {
-		f.verdict, f.idle, f.why = gate.Pass, false, f.why+"; left to a later stage"
+		f.verdict, f.idle = gate.Pass, false
+		f.why += "; left to a later stage"
 	}
 }
 

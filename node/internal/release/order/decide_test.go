@@ -96,7 +96,8 @@ func TestEveryOrderingIsAValidRolloutOfTheSameLength(t *testing.T) {
 			return
 		}
 
-		stored, waited, held := order.Percentages(o.Stages), int64(0), 0
+		stored := order.Percentages(o.Stages)
+		waited, held := int64(0), 0
 
 		for i, s := range o.Stages {
 			before := o.Before(i)
