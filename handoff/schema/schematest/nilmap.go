@@ -80,7 +80,7 @@ func (s *suite) withoutNilMaps(b []byte, v schema.Version) (_ []byte, ok bool) {
 		return nil, false
 	}
 
-	eachNilMap(reflect.ValueOf(value), "", func(m reflect.Value, _ string) { m.Set(reflect.MakeMap(m.Type())) })
+	eachNilMap(reflect.ValueOf(value), "", func(m nilMap) { m.Set(reflect.MakeMap(m.Type())) })
 
 	b, err := wire.AppendState(nil, value)
 
@@ -90,7 +90,11 @@ func (s *suite) withoutNilMaps(b []byte, v schema.Version) (_ []byte, ok bool) {
 // nilMapsOf returns the paths of the nil maps that a handler would find in a state of version v.
 func (s *suite) nilMapsOf(b []byte, v schema.Version) (paths []string) {
 	if value, err := s.kind.DecodeFrom(nil, b, v); err == nil {
-		eachNilMap(reflect.ValueOf(value), "", func(_ reflect.Value, path string) { paths = append(paths, strings.TrimPrefix(path, ".")) })
+		eachNilMap(reflect.ValueOf(value), "", func(m nilMap) {
+			if !m.held {
+				paths = append(paths, strings.TrimPrefix(m.path, "."))
+			}
+		})
 	}
 
 	slices.Sort(paths)
@@ -98,8 +102,15 @@ func (s *suite) nilMapsOf(b []byte, v schema.Version) (paths []string) {
 	return slices.Compact(paths)
 }
 
+type nilMap struct {
+	reflect.Value
+
+	path string
+	held bool // by a container, whose first write creates it
+}
+
 // eachNilMap visits the nil maps in the encoded fields of v, which is settable or a pointer.
-func eachNilMap(v reflect.Value, path string, visit func(m reflect.Value, path string)) {
+func eachNilMap(v reflect.Value, path string, visit func(nilMap)) {
 	switch kind := v.Kind(); {
 	case !v.IsValid(), wire.CustomOf(v.Type()) != nil:
 	case kind == reflect.Pointer:
@@ -111,7 +122,7 @@ func eachNilMap(v reflect.Value, path string, visit func(m reflect.Value, path s
 	case kind == reflect.Struct:
 		eachNilMapOfStruct(v, path, visit)
 	case kind == reflect.Map && v.IsNil():
-		visit(v, path)
+		visit(nilMap{Value: v, path: path})
 	case kind == reflect.Map:
 		for _, key := range v.MapKeys() {
 			entry := reflect.New(v.Type().Elem()).Elem()
@@ -122,8 +133,10 @@ func eachNilMap(v reflect.Value, path string, visit func(m reflect.Value, path s
 	}
 }
 
-func eachNilMapOfStruct(v reflect.Value, path string, visit func(m reflect.Value, path string)) {
-	if entries, ok := wire.HeldIn(v); ok && !entries.IsNil() { // a container's nil map is safe: the first write creates it
+func eachNilMapOfStruct(v reflect.Value, path string, visit func(nilMap)) {
+	if entries, ok := wire.HeldIn(v); ok && entries.IsNil() {
+		visit(nilMap{Value: entries, path: path, held: true})
+	} else if ok {
 		eachNilMap(entries, path, visit)
 	}
 

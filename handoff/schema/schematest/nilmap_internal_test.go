@@ -68,3 +68,17 @@ func TestSampleMayOmitAnAddedMap(t *testing.T) {
 	Run(t, schema.MustDefine[untagged]("page", 1), dir, Sample("one", untagged{}))
 	Run(t, schema.MustDefine[tagged]("page", 2, schema.Lens(1, "A note.", schema.Add("Tags", counts{}))), dir, Sample("one", tagged{}))
 }
+
+// A container has the shape of a map, so a generated step adds it as one.
+func TestSampleMayOmitAnAddedContainer(t *testing.T) {
+	t.Setenv("UPDATE_GOLDEN", "1")
+
+	type sectioned struct {
+		Kept counts
+		Tags section.Map[string, int64]
+	}
+
+	dir, step := Dir(t.TempDir()), schema.Lens(1, "A note.", schema.Add("Tags", counts{}))
+	Run(t, schema.MustDefine[untagged]("page", 1), dir, Sample("one", untagged{}))
+	Run(t, schema.MustDefine[sectioned]("page", 2, step), dir, Sample("one", sectioned{}))
+}
