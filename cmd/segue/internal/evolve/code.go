@@ -159,8 +159,13 @@ func (c *coder) zero(shape string) (string, error) {
 func (c *coder) goType(shape string) (string, error) {
 	_, isNumber := numbers[shape]
 	own := c.types[shape]
+	event, isLog := eventOfLog(shape)
 
 	switch {
+	case isLog:
+		t, err := c.goType(event)
+
+		return c.qualify(nodePath) + "EventLog[" + t + "]", err
 	case isNumber, shape == "string", shape == "bool", shape == "any":
 		return shape, nil
 	case shape == "time":

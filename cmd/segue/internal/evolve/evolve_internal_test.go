@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/stateprobe"
+	"github.com/segue-cluster/segue/node"
 )
 
 func changeOf[Older, Newer any](t *testing.T) change {
@@ -68,6 +69,8 @@ func TestSteps(t *testing.T) {
 		{changeOf[struct{ L []visits }, struct{ L []dated }](t), Answers{}, `schema.Each("L", schema.Add("Seen", `},
 		{changeOf[struct{ M map[string]visits }, struct{ M map[string]dated }](t), Answers{}, `schema.EachValue("M", schema.Add("Seen", `},
 		{changeOf[struct{}, struct{ P *visits }](t), Answers{}, `schema.Add("P", (*struct{Visits int64})(nil))`},
+		{changeOf[struct{}, struct{ L node.EventLog[visits] }](t), Answers{}, `schema.Add("L", node.EventLog[struct{Visits int64}]{})`},
+		{changeOf[struct{ L node.EventLog[string] }, struct{}](t), Answers{}, `schema.Drop("L", node.EventLog[string]{})`},
 		{changeOf[visits, struct{ Visits int32 }](t), Answers{}, "written by hand"},
 		{renamed, Answers{}, "pass --rename page.Visits=Views to keep its data, or --drop page.Visits"},
 		{renamed, reply(true), `schema.Rename("Visits", "Views")`},
