@@ -45,8 +45,11 @@ func (r *renderer) render() {
 func (r *renderer) start(c *nodes, name string, options ...node.KindOption) *testcluster.Node {
 	c.Host(name).RunQueue = func() runqueue.Reading {
 		n := r.running.Load()
+		delay := time.Duration(n) * 40 * time.Millisecond
 
-		return runqueue.Reading{Procs: 1, Runnable: int(n), Delay: time.Duration(n) * 40 * time.Millisecond}
+		time.Sleep(min(delay, 100*time.Millisecond)) // a real reading waits for its probe too
+
+		return runqueue.Reading{Procs: 1, Runnable: int(n), Delay: delay}
 	}
 
 	options = append(options,
