@@ -301,7 +301,11 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 // result sends the reply and the state after a turn to the source.
 func (r *Replica) result(p *process, c *call, res *Ran, out *Effects) {
 	f := frame.Frame{Kind: frame.KindResult, Process: p.addr, Reply: res.kept(), Ver: p.ver}
-	if len(c.waiters) > 0 {
+
+	// The source relays the reply that it caches. If that is of an older version, the callers get theirs as a duplicate does.
+	apart := f.Reply.Body.Version < res.Reply.Body.Version
+
+	if len(c.waiters) > 0 && !apart {
 		f.Shard = c.waiters[0].shard
 		f.Session = c.waiters[0].session
 		f.Call = c.waiters[0].number
@@ -315,6 +319,10 @@ func (r *Replica) result(p *process, c *call, res *Ran, out *Effects) {
 	}
 
 	r.send(f, out)
+
+	if apart {
+		r.reply(p, c, res.Reply, p.ver, out)
+	}
 }
 
 // appliedAsTarget follows the log while this node is the target.

@@ -70,13 +70,6 @@ func (q *Request) needOf(owner *peer.Offer) need {
 	return needsNothing
 }
 
-// avoidsRelay reports whether a request should wait for the end of its shard's move. Until then the old owner relays the reply, and
-// if the request has an ID, it does so in the older version that it caches for retries.
-func (q *Request) avoidsRelay(owner *peer.Offer) bool {
-	return q.ID != (handoff.ClientID{}) && q.Sender == (segue.Address{}) && q.Handler != nil &&
-		owner.Lacks[contract.Reply(q.Handler.FullName)] != contract.Nothing && time.Since(q.began) < time.Until(q.until)
-}
-
 // bodyFor returns the body in a version that the owner reads, because the newer release converts. If the request needs something
 // that the owner lacks, and a rollout can move its shard here, it returns errAwaitsShard instead.
 func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (handoff.Body, error) {
@@ -95,7 +88,7 @@ func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (
 		switch p := rt.prospect(ctx, q, n); {
 		// The owner forwards the request, or refuses it until its process has moved. The whole shard may take longer, or wait
 		// for the turn that makes this call. Segue 0.6.0 would run a request whose fields it lacks.
-		case p == ahead.Moving && !q.avoidsRelay(offer) && (n == needsHandler || (q.Handler != nil && offer.Steps != nil)):
+		case p == ahead.Moving && (n == needsHandler || (q.Handler != nil && offer.Steps != nil)):
 			q.early = true
 
 			return q.Body, nil
