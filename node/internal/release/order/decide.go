@@ -32,6 +32,7 @@ type Facts struct {
 	Older   bool // a member runs Segue 0.6.0 or earlier
 	Waits   bool // the rollout waits between stages
 	Held    bool // an operator holds its stages, or has limited the first to chosen processes
+	NoBake  bool // the source release keeps no mirrors, so no shard moves ahead of its stage
 	Returns bool // the rollout is a rollback or an undo
 	Exempt  bool // it must not be refused
 }

@@ -91,7 +91,7 @@ func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canar
 	f := &Facts{
 		From: start.From, To: start.To, Added: without(next.Beyond(old), restart), Removed: without(old.Beyond(next), restart),
 		Stages: start.Stages, Waits: start.StageTime != 0, Held: canary || start.StageTime == ownership.StageHold,
-		Returns: start.Undoes != 0 || p.Returns(start.From, start.To), Exempt: p.Exempt(start.To),
+		Returns: start.Undoes != 0 || p.Returns(start.From, start.To), Exempt: p.Exempt(start.To), NoBake: start.Bake == 0,
 	}
 	if f.Added == nil && f.Removed == nil {
 		return notes.Ordering{}, ""
