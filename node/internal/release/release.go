@@ -170,6 +170,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 			Readiness: c.Readiness,
 			Judgement: s.Gates.Judgement,
 			Judged:    s.Gates.Judged,
+			Visited:   s.Gates.Visited,
 			Observed:  s.Gates.Observed,
 			Stored:    cfg.Stored.ColdStart.Previous,
 			Log:       c.Log,

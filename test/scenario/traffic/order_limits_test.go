@@ -222,6 +222,91 @@ func TestRequiredDataHoldsBackTheLastShards(t *testing.T) {
 	})
 }
 
+func TestRequestsToRoutesAreTheRequiredData(t *testing.T) {
+	withAndWithout(t, func(t *testing.T, differ bool) {
+		old, next := &build{}, &build{star: differ}
+
+		simulate(t, func(s *site) {
+			v := &visitor{pause: 100 * time.Millisecond, visit: func(client int) { s.ask(client, "GET /") }}
+			s.deploy(v, next.change, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.RequireData = true })
+
+			if ro := s.visitUntil(v, ended); ro.Phase != admin.Completed {
+				t.Errorf("the rollout is %s in stage %d, want it completed", ro.Phase, ro.Stage)
+			}
+		}, old.change)
+	})
+}
+
+func TestPartialSurgeWithoutBakeKeepsTheClientsBack(t *testing.T) {
+	t.Parallel()
+
+	old, next := &release{}, &release{features: "times"}
+
+	simulate(t, func(s *site) {
+		var self atomic.Pointer[node.Node]
+
+		add := route("/add/{key}", func(w http.ResponseWriter, r *http.Request) {
+			c, err := addTimes.Call(r.Context(), self.Load(), r.PathValue("key"), amount{1, 3})
+			fmt.Fprint(w, c.N, " ", err)
+		})
+		self.Store(s.launch(newRelease, automatic, next.change, add, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.Bake = node.NoBake }).Node)
+
+		began, got := time.Now(), map[string]int{}
+		v := &visitor{pause: 100 * time.Millisecond, visit: func(client int) { got[s.ask(client, fmt.Sprint("GET /add/", client))]++ }}
+		ro := s.visitUntil(v, func(*admin.Rollout) bool { return time.Since(began) > time.Minute })
+
+		if got["1 <nil>"] > 0 || ro.Stage < 2 {
+			t.Errorf("stage %d has the responses %v, want the second stage, and no write without its field", ro.Stage, got)
+		}
+	}, old.change)
+}
+
+// A slow turn keeps the shard moving, so that the old owner relays the reply.
+func TestCallWithAnIDGetsNewFieldsDuringAMove(t *testing.T) {
+	t.Parallel()
+
+	type job struct{ Slow bool }
+
+	run := node.Declare[job, counter](counters, "run")
+	runLabelled := node.Declare[job, labelled](counters, "run", node.ReplySteps(schema.Lens(1, "Add Label.", schema.Add("Label", ""))))
+	serving := func(handler node.KindOption) change {
+		return func(cfg *node.Config, _ *http.Server) {
+			cfg.Shards, cfg.Kinds = 1, []node.Kind{node.NewKind(counters, handler)}
+		}
+	}
+
+	simulate(t, func(s *site) {
+		ctx := s.t.Context()
+		next := s.start(newRelease, defaultTimeouts, serving(runLabelled.On(func(*node.Turn, *counter, job) (labelled, error) {
+			return labelled{Label: "new"}, nil
+		})))
+
+		_, err := run.Call(ctx, s.old[0].Node, "idle", job{})
+		fleettest.Must(t, err)
+
+		go func() { _, _ = run.Call(ctx, s.old[0].Node, "slow", job{Slow: true}) }()
+
+		s.Advance(100 * time.Millisecond)
+
+		_, err = s.old[0].Admin().StartRollout(ctx, admin.StartRequest{To: newRelease, Stages: []int{100}, BakeMS: time.Hour.Milliseconds()})
+		fleettest.Must(t, err)
+		s.Advance(2 * time.Second)
+
+		began := time.Now()
+		if got, err := runLabelled.CallOnce(ctx, next.Node, "id", "idle", job{}); got.Label != "new" || time.Since(began) > time.Second {
+			t.Errorf("the call = %+v, %v after %v, want the new field at once", got, err, time.Since(began))
+		}
+
+		s.Advance(30 * time.Second)
+	}, defaultTimeouts, serving(run.On(func(_ *node.Turn, _ *counter, j job) (counter, error) {
+		if j.Slow {
+			time.Sleep(25 * time.Second)
+		}
+
+		return counter{}, nil
+	})))
+}
+
 func TestCallsDoNotWaitForANodeThatIsShortOfMemory(t *testing.T) {
 	t.Parallel()
 

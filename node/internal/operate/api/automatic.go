@@ -88,9 +88,9 @@ func (b *Backend) retryRelease(ctx context.Context, revision segue.Revision) err
 	return notes.Retry.Of(revision).Set(ctx, b.Cluster, notes.Marker{})
 }
 
-// awaited returns what the new nodes of an automatic rollout need before they move its last shards, or "".
+// awaited returns what the new nodes of an automatic rollout need before they move its last shards or clients, or "".
 func (b *Backend) awaited(ro *admin.RolloutSummary) (text string) {
-	if !ro.Automatic || ro.Phase != admin.Gating || slices.Index(ro.Stages, 100) != ro.Stage {
+	if !ro.Automatic || ro.Phase != admin.Gating || ro.Stage < slices.Index(ro.Stages, 100) {
 		return ""
 	}
 

@@ -23,8 +23,8 @@ type View struct {
 	Self      segue.NodeID
 	Policy    Policy
 	Judgement rollout.Judgement
-	// Judged is set if the gates of the active rollout have judged an entry point.
-	Judged bool
+	// Judged is set if the gates of the active rollout have judged an entry point, and Visited if clients use the old release's routes.
+	Judged, Visited bool
 	// Stored is the other release that last served the stored state, if none of its nodes was running when this
 	// node started. Otherwise it is empty.
 	Stored string
@@ -307,11 +307,17 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 // leave the old release before its shards do.
 func demand(s notes.Stage) int { return int(max(s.Shards, s.Clients/2)) }
 
-// lacksData reports whether the last shards are next, and must wait for traffic or an operator.
+// lacksData reports whether the next stage must wait for traffic or an operator. That is the stage of the last shards, or the very
+// last if there are clients and they only move later.
 func (v *View) lacksData(ro *ownership.Rollout) bool {
-	rest := notes.OrderOf(v.Table, ro).Stages[ro.Stage:]
+	stages := notes.OrderOf(v.Table, ro).Stages
 
-	return v.Policy.RequireData && !v.Judged && len(ro.Gates) > 0 && rest[0].Shards < 100 && rest[1].Shards == 100
+	waiting := slices.IndexFunc(stages, func(s notes.Stage) bool { return s.Shards == 100 })
+	if v.Visited && waiting > 0 && stages[waiting-1].Clients == 0 {
+		waiting = len(stages) - 1
+	}
+
+	return v.Policy.RequireData && !v.Judged && len(ro.Gates) > 0 && ro.Stage+1 == waiting
 }
 
 // passed reports whether the current stage has passed, and if not, why.

@@ -48,6 +48,7 @@ type Driver struct {
 	Backend   Backend
 	Judgement func() rollout.Judgement
 	Judged    func(segue.Revision) bool  // returns [View].Judged
+	Visited   func(segue.Revision) bool  // returns [View].Visited
 	Observed  func() time.Duration       // returns [View].Observed
 	Stored    func() string              // returns [View].Stored; optional
 	Explain   func(reason string) string // adds to a reason anything that keeps shards from moving
@@ -132,7 +133,8 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 
 	return Decide(&View{
 		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled, Stored: d.stored(),
-		InPhase: d.phase.observe(phase), Observed: d.Observed(), Judged: d.Judged(phase.revision), MissingVoter: d.missing,
+		InPhase: d.phase.observe(phase), Observed: d.Observed(), MissingVoter: d.missing,
+		Judged: d.Judged(phase.revision), Visited: d.Visited(phase.revision),
 	})
 }
 

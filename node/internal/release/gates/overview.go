@@ -118,6 +118,16 @@ func (ev *Evaluator) Judged(revision segue.Revision) (judged bool) {
 	return judged
 }
 
+// Visited reports whether clients have used a route of the old release.
+func (ev *Evaluator) Visited(revision segue.Revision) (visited bool) {
+	ev.read(revision, func(r *record) {
+		o := r.series.last.totals.Overview
+		visited = o != nil && slices.ContainsFunc(o.Routes, func(s paired.Summary) bool { return s.Old.Count > 0 })
+	})
+
+	return visited
+}
+
 // Measurements returns the entry points and resources of a rollout, or nil if this node has seen none.
 func (ev *Evaluator) Measurements(revision segue.Revision) *admin.Measurements {
 	var o *overview
