@@ -137,7 +137,7 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request, memory *membudget.
 		return Result{}, err
 	}
 
-	if pass := g.detour(r, &Need{Kind: to.Kind, Handler: message, Body: body, Form: form}); pass != nil {
+	if pass := g.detour(r, &Need{Kind: to.Kind, Handler: message, Body: body, Form: form, Timeout: timeout}); pass != nil {
 		if err := passCall(w, r, pass, body); err != nil {
 			return Result{}, err
 		}

@@ -1,6 +1,9 @@
 package httpapi
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // A Surface lists what the gateway of a release serves, under the keys of [Aspect.Key]. It is part of the wire format.
 type Surface map[string]Versions
@@ -37,6 +40,7 @@ type Need struct {
 	Handler string // empty for a stream without a query
 	Body    []byte
 	Form    Form
+	Timeout time.Duration  // of a call; 0 for a watch or a stream
 	Query   bool           // the handler must be a query
 	Follow  *FollowRequest // nil unless the request follows a stream
 }

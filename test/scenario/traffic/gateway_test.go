@@ -214,3 +214,22 @@ func TestPassedGatewayCallIsCheckedAgainAndNeverRepeated(t *testing.T) {
 		s.want("broken link", <-answer, `"code":"outcome_unknown"`)
 	}, oldBoard(), tokens(both+"\n"+former))
 }
+
+func TestPassedGatewayCallKeepsItsTimeout(t *testing.T) {
+	t.Parallel()
+
+	simulate(t, func(s *site) {
+		next := s.start(newRelease, newBoard())
+		s.rollOut(100)
+		s.Partition(next)
+
+		began := time.Now()
+		s.want("a call for a silent node", s.call(s.old[0], 0, "a/post", "", "Segue-Timeout", "250ms"), "outcome_unknown")
+
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("a call with a timeout of 250 ms took %v", took)
+		}
+
+		s.Kill(next)
+	}, oldBoard())
+}

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/http"
+	"time"
+
+	"github.com/felixge/httpsnoop"
 
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/httpapi"
@@ -83,12 +86,40 @@ func (s *Splitter) Detour(own *Gateway, r *http.Request, need httpapi.Need) http
 			c.SecondTry, c.Gateway = required, true
 
 			return func(w http.ResponseWriter, r *http.Request) (bool, error) {
+				if asked.Timeout > 0 {
+					var stop func()
+
+					w, r, stop = abandonAfter(w, r, asked.Timeout+timeoutMargin)
+					defer stop()
+				}
+
 				return s.passToGateway(w, r, own, client, c)
 			}
 		}
 	}
 
 	return nil
+}
+
+// timeoutMargin is how long the other gateway has to report that a call has timed out.
+const timeoutMargin = 500 * time.Millisecond
+
+// abandonAfter gives up a passed request unless its response begins in time.
+func abandonAfter(w http.ResponseWriter, r *http.Request, d time.Duration) (_ http.ResponseWriter, _ *http.Request, stop func()) {
+	ctx, cancel := context.WithCancelCause(r.Context())
+	timer := time.AfterFunc(d, func() { cancel(link.ErrAbandoned) })
+
+	w = httpsnoop.Wrap(w, httpsnoop.Hooks{WriteHeader: func(next httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc {
+		return func(status int) {
+			timer.Stop()
+			next(status)
+		}
+	}})
+
+	return w, r.WithContext(ctx), func() {
+		timer.Stop()
+		cancel(nil)
+	}
 }
 
 // A gatewayOffer is what the gateways of another release serve.
