@@ -196,7 +196,7 @@ func TestHeldRolloutKeepsItsShareAndItsNumberOfResumes(t *testing.T) {
 func TestRefusalsInAHeldRolloutDoNotCountAgainstTheRelease(t *testing.T) {
 	t.Parallel()
 
-	between(t, "", "star", func(s *site, next *testcluster.Node) {
+	between(t, "", "star", func(s *site, _ *testcluster.Node) {
 		stop := keepCalling(s.t.Context(), func(ctx context.Context, key string) error {
 			_, err := relay.Call(ctx, s.old[0].Node, key, counter{1})
 

@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// shardPoll is the longest pause of a call that waits for its shard.
+	// The longest pause of a call that waits for its shard.
 	shardPoll = 20 * time.Millisecond
-	// replyPatience is how long a call waits for a rollout to start, only to get the new fields of its reply.
+	// How long a call waits for a rollout to start, only to get the new fields of its reply.
 	replyPatience = time.Second
-	// hookPatience limits the whole wait of a call once a hook is running.
+	// The limit on the whole wait of a call once a hook is running.
 	hookPatience = 10 * time.Second
 )
 
@@ -167,14 +167,14 @@ func (rt *Router) prospect(ctx context.Context, q *Request, n need) ahead.Prospe
 
 	p, waited := rt.Ahead.Need(ctx, q.shard, q.asked), time.Since(q.began)
 	_, limited := ctx.Deadline()
-	pending := p == ahead.Expected || p == ahead.Prepared
+	unstarted := p == ahead.Expected || p == ahead.Prepared
 
 	switch {
-	case n == needsReply && (waited > time.Until(q.until) || (pending && waited > replyPatience)):
+	case n == needsReply && (waited > time.Until(q.until) || (unstarted && waited > replyPatience)):
 		return ahead.Stays // a reply with default values is better than none
 	case p == ahead.Prepared && waited > hookPatience:
 		return ahead.Stays
-	case pending && !limited:
+	case unstarted && !limited:
 		q.until = time.Now().Add(rt.CallTimeout)
 	}
 

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// recently is how long a call shows that its handler is in use.
+	// For this long, a call shows that its handler is in use.
 	recently = 10 * time.Minute
-	// peerTimeout is short, because a node that does not respond must not delay the release that repairs it.
+	// A node that does not respond must not delay the release that repairs it.
 	peerTimeout = 3 * time.Second
 )
 

@@ -76,14 +76,7 @@ func (s *Splitter) Run(ctx context.Context) {
 	for accepted := s.cfg.Accepted; ctx.Err() == nil; {
 		split, changed := s.cfg.Split()
 
-		switch {
-		case !split.Lingers:
-			lingering = time.Time{}
-		case lingering.IsZero():
-			lingering = time.Now()
-		case time.Since(lingering) >= maxLinger:
-			split.Percent, split.Lingers = split.Final, false
-		}
+		lingering = split.limitLinger(lingering)
 
 		s.update(ctx, func() {
 			s.split = split
@@ -119,6 +112,20 @@ func (s *Splitter) Run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// limitLinger moves the clients that have waited for [maxLinger]. It takes and returns when they began to wait, or zero.
+func (s *Split) limitLinger(since time.Time) time.Time {
+	switch {
+	case !s.Lingers:
+		return time.Time{}
+	case since.IsZero():
+		return time.Now()
+	case time.Since(since) >= maxLinger:
+		s.Percent, s.Lingers = s.Final, false
+	}
+
+	return since
 }
 
 // forget drops what is known of a peer. The caller holds s.mu.
