@@ -212,6 +212,12 @@ func (s *site) checkDuration(took time.Duration) {
 		limit += 30 * time.Second // the gates hold the bake after the stop of the node that evaluated them
 	}
 
+	s.ledger.locked(func() {
+		if s.ledger.excused > 0 {
+			limit += 2 * time.Minute // the errors gate waits to see whether the requests for a lost feature die away
+		}
+	})
+
 	if took > limit {
 		s.failf("the deploy took %v, want at most %v", took, limit)
 	}
