@@ -5,6 +5,7 @@ package features_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -92,7 +93,7 @@ func (c *client) visit(ctx context.Context) {
 		case err == nil && time.Since(began) < thinkTime:
 			continue
 		case err == nil:
-		case c.hasLost(page, u):
+		case errors.Is(err, errLost), c.hasLost(page, u):
 			c.notef("%s has lost the %v of %s: %v", c.key, u, page.version, err)
 			c.ledger.locked(func() { c.ledger.excused++ })
 		default:

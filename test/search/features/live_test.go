@@ -41,6 +41,9 @@ type frame struct {
 // errResend marks a failure that the module hides from its page, by repeating the request on a new socket.
 var errResend = errors.New("to be resent")
 
+// errLost marks a request that was given up because the client's release had lost its feature. A rollback may follow at once.
+var errLost = errors.New("given up")
+
 func (c *client) frameOf(op string, page *program, u use) frame {
 	f, b := frame{Op: op, ID: 1, Kind: u.target.kind, Key: c.key}, page.bindings[u.target]
 
@@ -123,7 +126,11 @@ func (c *client) exchange(page *program, u use, f frame, receive func([]byte) (d
 		err = c.attempt(ctx, f, receive)
 		interrupted = interrupted || websocket.CloseStatus(err) != -1
 
-		if !errors.Is(err, errResend) || c.hasLost(page, u) || !clock.Pause(ctx, resendDelay) {
+		if errors.Is(err, errResend) && c.hasLost(page, u) {
+			return interrupted, fmt.Errorf("%w: %w", errLost, err)
+		}
+
+		if !errors.Is(err, errResend) || !clock.Pause(ctx, resendDelay) {
 			return interrupted, err
 		}
 	}
