@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -19,17 +20,19 @@ import (
 const (
 	interval       = 500 * time.Millisecond // between two searches for a reader
 	requestTimeout = 2 * time.Second        // for one node's manifests or one proposal
+	probation      = 2 * time.Second        // several lease renewals, before each of which a node reports its profile
 )
 
 // Cluster is the part of the control plane that a [Service] needs.
 type Cluster interface {
 	ID() segue.NodeID
 	Restricted() map[segue.NodeID]ownership.Profile
+	Survey(ctx context.Context) []membership.Member
 	Table(view func(*ownership.Table))
 	Propose(ctx context.Context, cmd ownership.Command) (ownership.Result, error)
 }
 
-// A Service sends the parked processes of one node to nodes that can read them. All fields are required.
+// A Service sends the parked processes of one node to nodes that can read them. All exported fields are required.
 type Service struct {
 	Cluster Cluster
 	Parked  *parking.Registry
@@ -43,6 +46,8 @@ type Service struct {
 	// Started is closed when the data plane runs.
 	Started <-chan struct{}
 	Log     *slog.Logger
+
+	unrestricted map[segue.Incarnation]time.Time // since when, for each member; owned by Run
 }
 
 // Run offers parked processes to readers until ctx is done.
@@ -128,7 +133,7 @@ func (s *Service) survey(ctx context.Context) *survey {
 		return nil
 	}
 
-	found.readers = s.readers(ctx, found.table)
+	found.readers = s.confirmed(ctx, s.readers(ctx, found.table))
 	if len(found.readers) == 0 {
 		return nil
 	}
@@ -175,6 +180,29 @@ func (s *Service) readers(ctx context.Context, t *ownership.Table) []reader {
 	slices.SortFunc(list, func(a, b reader) int { return cmp.Compare(b.member.Inc, a.member.Inc) })
 
 	return list
+}
+
+// confirmed returns the readers that the leader has known as unrestricted for [probation]. A node that has just joined has not yet
+// reported that it is unchecked, and its release would get the shards without its checks and its rollout.
+func (s *Service) confirmed(ctx context.Context, list []reader) []reader {
+	before := s.unrestricted
+	s.unrestricted = map[segue.Incarnation]time.Time{}
+
+	if len(list) == 0 {
+		return nil
+	}
+
+	for _, m := range s.Cluster.Survey(ctx) {
+		if m.Lease != nil && m.Lease.Runs && !m.Profile.Restricted() {
+			s.unrestricted[m.Inc] = cmp.Or(before[m.Inc], time.Now())
+		}
+	}
+
+	return slices.DeleteFunc(list, func(r reader) bool {
+		since, ok := s.unrestricted[r.member.Inc]
+
+		return !ok || time.Since(since) < probation
+	})
 }
 
 // leftBehind reports whether the latest rollout or its rollback has taken the shards from a member. Sending some back would reverse
