@@ -45,12 +45,16 @@ func newSimNode(handlers int) *simNode {
 	k.Name = "k"
 
 	for i := range handlers {
-		h := &kind.Handler{Name: fmt.Sprint("h", i), ID: kind.FuncID(i)}
+		h := &kind.Handler{Name: fmt.Sprint("h", i)}
 		k.Handlers[h.Name] = h
-		n.handlers = append(n.handlers, h)
 	}
 
-	stats := turnstats.New(n, kind.Set{Kinds: map[string]*kind.Kind{k.Name: k}, Funcs: handlers}, nil, clock.Time(), nil)
+	set := kind.NewSet([]*kind.Kind{k})
+	for i := range handlers {
+		n.handlers = append(n.handlers, set.Kinds[k.Name].Handlers[fmt.Sprint("h", i)])
+	}
+
+	stats := turnstats.New(n, set, nil, clock.Time(), nil)
 	n.observer, n.evaluator.Routes = stats.Observer(), &routestats.Stats{}
 	n.evaluator.Counters = func() map[string]*paired.Counter {
 		all := stats.ShardCounters()
