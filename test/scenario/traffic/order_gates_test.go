@@ -136,7 +136,7 @@ func TestSlowTailOfACallingHandlerIsRolledBack(t *testing.T) {
 					}
 
 					if slow && turns.Add(1)%16 == 0 {
-						time.Sleep(time.Second)
+						time.Sleep(time.Second) // the slow tail, in simulated time
 					}
 
 					return err

@@ -212,7 +212,7 @@ func TestCallWithAnIDGetsNewFieldsDuringAMove(t *testing.T) {
 		s.Advance(30 * time.Second)
 	}, defaultTimeouts, serving(run.On(func(_ *node.Turn, _ *counter, j job) (counter, error) {
 		if j.Slow {
-			time.Sleep(25 * time.Second)
+			time.Sleep(25 * time.Second) // in simulated time; it outlasts the call under test
 		}
 
 		return counter{}, nil

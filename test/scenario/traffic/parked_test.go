@@ -27,7 +27,7 @@ func TestParkedProcessesWaitForTheRollout(t *testing.T) {
 	}
 	slowHook := func(cfg *node.Config, _ *http.Server) {
 		cfg.RolloutHooks.BeforeMove.Func = func(context.Context, admin.HookCall) error {
-			time.Sleep(10 * time.Second)
+			time.Sleep(10 * time.Second) // in simulated time; it delays the rollout beyond the first check
 
 			return nil
 		}
