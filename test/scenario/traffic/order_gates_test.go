@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -101,6 +102,27 @@ func TestRequiredDataHoldsBackTheLastShards(t *testing.T) {
 			}
 		}, old.change)
 	})
+}
+
+func TestHealthChecksDoNotLetTheLastShardsMove(t *testing.T) {
+	t.Parallel()
+
+	old, next := &build{}, &build{star: true}
+	health := route("/healthz", answers(http.StatusOK, "ok"))
+
+	simulate(t, func(s *site) {
+		v := &visitor{pause: time.Second, visit: func(client int) {
+			n := s.old[client%len(s.old)]
+			_, err := n.Request(s.t.Context(), http.MethodGet, target(n, "/healthz"), "", "User-Agent", "kube-probe/1.30")
+			fleettest.Must(t, err)
+		}}
+		s.deploy(v, next.change, health, func(cfg *node.Config, _ *http.Server) { cfg.Rollout.RequireData = true })
+
+		began := time.Now()
+		if ro := s.visitUntil(v, func(*admin.Rollout) bool { return time.Since(began) > 2*time.Minute }); ro.Share.At > 8 {
+			t.Errorf("%d of 16 shards have moved without data", ro.Share.At)
+		}
+	}, old.change, health)
 }
 
 func TestRequestsToRoutesAreTheRequiredData(t *testing.T) {

@@ -118,11 +118,15 @@ func (ev *Evaluator) Judged(revision segue.Revision) (judged bool) {
 	return judged
 }
 
-// Visited reports whether clients have used a route of the old release.
+// Visited reports whether clients have used a route of the old release. Health checks do not count.
 func (ev *Evaluator) Visited(revision segue.Revision) (visited bool) {
 	ev.read(revision, func(r *record) {
 		o := r.series.last.totals.Overview
-		visited = o != nil && slices.ContainsFunc(o.Routes, func(s paired.Summary) bool { return s.Old.Count > 0 })
+		visited = o != nil && slices.ContainsFunc(o.Entries, func(e judgedEntry) bool {
+			class, _ := paired.ParseName(e.Runs.Name)
+
+			return (class == paired.Route || class == paired.RPC) && e.Runs.Old.Count > 0
+		})
 	})
 
 	return visited
