@@ -61,9 +61,11 @@ type Member struct {
 	Incarnation segue.Incarnation `json:"incarnation"` // 0: not joined
 	Status      MemberStatus      `json:"status"`
 	Release     string            `json:"release"`
-	Shards      int               `json:"shards"`    // owned
-	Processes   uint64            `json:"processes"` // count in the node's last report
-	Hosting     bool              `json:"hosting"`   // may own shards
+	Standing    Standing          `json:"standing,omitempty"`   // of its release; empty for a keeper
+	DecidedBy   string            `json:"decided_by,omitempty"` // why the release has its standing
+	Shards      int               `json:"shards"`               // owned
+	Processes   uint64            `json:"processes"`            // count in the node's last report
+	Hosting     bool              `json:"hosting"`              // may own shards
 	Draining    bool              `json:"draining"`
 	Raft        RaftRole          `json:"raft"`
 	Addrs       Addrs             `json:"addrs"`

@@ -35,6 +35,8 @@ type Rehearsal struct {
 	Failures []RehearsalFailure `json:"failures"`
 	// Unfinished describes the parts that could not be completed.
 	Unfinished []string `json:"unfinished"`
+	// Unseen describes the processes that were skipped because a turn outlasted the wait for them.
+	Unseen []string `json:"unseen,omitempty"`
 	// Answers compares the behavior of the releases. It does not affect Result. It is nil in
 	// progress reports, in the sample of a plan, and from a node too old to compare.
 	Answers *Answers `json:"answers,omitempty"`

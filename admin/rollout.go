@@ -17,9 +17,14 @@ type AllowedRelease struct {
 	Release string `json:"release"`
 }
 
-// AllowRelease overrides the compatibility check for a release.
+// AllowRelease approves a release, and overrides its checks until [Client.RevokeRelease].
 func (c *Client) AllowRelease(ctx context.Context, release string) (AllowedRelease, error) {
 	return fetch[AllowedRelease](ctx, c, http.MethodPost, "/v1/allowed-releases", AllowedRelease{Release: release})
+}
+
+// RevokeRelease ends the override of a release, which is then rejected. With automatic rollouts, its nodes stop serving.
+func (c *Client) RevokeRelease(ctx context.Context, release string) (AllowedRelease, error) {
+	return fetch[AllowedRelease](ctx, c, http.MethodPost, "/v1/revoked-releases", AllowedRelease{Release: release})
 }
 
 // Phase is the state of a rollout.

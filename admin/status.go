@@ -84,7 +84,22 @@ type Release struct {
 	Nodes   int     `json:"nodes"` // nodes that can take shards
 	Shards  int     `json:"shards"`
 	Share   float64 `json:"share"` // of all shards, 0 to 1
+
+	Standing  Standing `json:"standing,omitempty"`   // empty before Segue 0.7.0
+	DecidedBy string   `json:"decided_by,omitempty"` // why the release has its standing
 }
+
+// Standing says whether a release may run the service.
+type Standing string
+
+// The standings. With automatic rollouts, an unjudged or rejected release holds state only as a last resort, and runs nothing.
+const (
+	Approved   Standing = "approved"
+	OnTrial    Standing = "on_trial"   // its rollout is under way
+	Superseded Standing = "superseded" // another release has replaced it; it still serves shards that fail over to it
+	Unjudged   Standing = "unjudged"
+	Rejected   Standing = "rejected"
+)
 
 // Status returns the state of the cluster.
 func (c *Client) Status(ctx context.Context) (Status, error) {

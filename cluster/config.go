@@ -154,6 +154,12 @@ type Config struct {
 	// block. Default: it never should.
 	AwaitsSuccessor func() bool
 
+	// Automatic declares that this node serves only while its release is approved or on trial.
+	Automatic bool
+
+	// Heirs returns the nodes to which this one hands its state at a stop. It must not block. Default: any.
+	Heirs func() ownership.Heirs
+
 	// OnFatal is called when the node must exit immediately, because its disk failed or it was
 	// fenced. It must not block. Required.
 	OnFatal func(error)

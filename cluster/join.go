@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/deathwatch"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 const (
@@ -35,6 +36,7 @@ type joiner struct {
 	admitted chan struct{} // receives a value when a leader has accepted the request
 	retry    chan struct{} // ends the pause between two attempts
 
+	declared bool      // the leader has the note [notes.Automatic]
 	ledUntil time.Time // when the search for a leader began to fail; zero if it has not
 
 	probedTry int   // how often gossip had tried the seeds when probed was set
@@ -256,6 +258,10 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", err)
 	}
 
+	if err := j.declareAutomatic(ask, leader); err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+
 	req := ownership.Join{
 		Node: j.id, Start: j.c.start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.c.addrs(),
 		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.store.Durable(),
@@ -290,6 +296,29 @@ func (j *joiner) join(ctx context.Context) error {
 	}
 
 	return j.c.becomeMember(inc)
+}
+
+// declareAutomatic writes the note [notes.Automatic]. It precedes the Join, so that no table shows the member without it.
+func (j *joiner) declareAutomatic(ctx context.Context, leader segue.NodeID) error {
+	if !j.cfg.Automatic || j.declared {
+		return nil
+	}
+
+	cmds, _ := notes.Automatic.Of(j.c.start).Read(ownership.New()).Commands(notes.Marker{}) // a marker always encodes
+
+	entry, err := ownership.Encode(cmds[0], j.c.start, j.c.seq.Add(1))
+	if err != nil {
+		return err
+	}
+
+	r, err := opPropose.ask(ctx, j.c, leader, &proposeBody{Entry: entry})
+	if err == nil && slices.ContainsFunc(r.Verdicts, func(v ownership.Verdict) bool { return v.Refusal == ownership.RefusedUnformed }) {
+		return fmt.Errorf("the cluster is still forming: %w", segue.ErrRetry)
+	}
+
+	j.declared = err == nil
+
+	return err
 }
 
 // leaderless extends the error of a failed search for the leader with the state of the seeds. Once the search has taken

@@ -299,6 +299,10 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
+	if cmds := placement.Home(t); len(cmds) > 0 {
+		return cmds
+	}
+
 	now := w.c.phase.now(w.c.cfg.Clock(), w.c.cfg.Time.Now())
 
 	judgement := w.c.cfg.Judgement()

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // resignTimeout bounds [Cluster.Resign]. It exceeds the time for which a leaving voter
@@ -17,7 +18,7 @@ import (
 const resignTimeout = 12 * time.Second
 
 // Remaining counts the other members that are not known to be stopping or draining, and
-// those of them that host processes. Unreachable members count until they are fenced.
+// those of them that host processes and that [Config].Heirs accepts. Unreachable members count until they are fenced.
 func (c *Cluster) Remaining() (members, hosts int) {
 	stopping := map[uint64]bool{}
 	for _, g := range c.gossip.Members() {
@@ -25,6 +26,8 @@ func (c *Cluster) Remaining() (members, hosts int) {
 	}
 
 	c.viewLatest(func(t *ownership.Table) {
+		record := rights.Read(t)
+
 		for id, m := range t.Members {
 			if id == c.id || m.Fenced || m.Draining || stopping[m.Start] {
 				continue
@@ -32,7 +35,7 @@ func (c *Cluster) Remaining() (members, hosts int) {
 
 			members++
 
-			if m.Hosting {
+			if m.Hosting && (c.cfg.Heirs == nil || record.Of(&m).Heir >= c.cfg.Heirs() || m.Release == c.cfg.Name.Release) {
 				hosts++
 			}
 		}

@@ -59,21 +59,6 @@ func (j *joiner) seedsToProbe() []string {
 	return j.gossip.HungUpSeeds()
 }
 
-// otherClusterExcluded reports whether [joiner.otherCluster] has no seed to probe, or its latest probe found no
-// other cluster.
-func (j *joiner) otherClusterExcluded() bool {
-	if len(j.seedsToProbe()) == 0 {
-		return true
-	}
-
-	p := &j.seedProbe
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	return p.try == j.gossip.JoinState().Tries+1 && p.err == nil
-}
-
 // pendingSeeds returns the seeds that may belong to an existing cluster. With a shared store, a node that is down
 // has no state that a new cluster would lack.
 func (j *joiner) pendingSeeds() []gossip.PendingSeed {
@@ -103,16 +88,17 @@ func (j *joiner) mayForm() error {
 }
 
 // SeeksQuorum reports whether this node is waiting for enough peers to form a new cluster or to restart its
-// existing cluster, and has found no running cluster through its seeds.
+// existing cluster, and has found no running cluster through its seeds. A failed lookup,
+// or a seed that closes the connection, may hide one.
 func (c *Cluster) SeeksQuorum() bool { return c.joiner.seeksQuorum() }
 
 func (j *joiner) seeksQuorum() bool {
-	if j.c.Joined() {
+	if j.c.Joined() || j.gossip.LookupFails() || len(j.seedsToProbe()) > 0 {
 		return false
 	}
 
 	if !j.c.remembered.Formed() { // Raft state does not prove membership: a new node receives the log before it joins
-		return j.cfg.Expect > 0 && j.mayForm() == nil && j.otherClusterExcluded()
+		return j.cfg.Expect > 0 && j.mayForm() == nil
 	}
 
 	return len(j.pendingSeeds()) == 0 &&

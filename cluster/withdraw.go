@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 const (
@@ -53,7 +55,8 @@ func partnered(t *ownership.Table, node segue.NodeID) bool {
 }
 
 // gathering reports whether a drain began so recently that the whole cluster may be stopping. Moving the node's shards,
-// mirrors or vote would then only leave fewer copies. If hosts run different releases, the drain is taken for part of a
+// mirrors or vote would then only leave fewer copies. If hosts run different releases that are not
+// rejected, the drain is taken for part of a
 // deploy. It runs on the leader.
 func (c *Cluster) gathering(t *ownership.Table) bool {
 	c.leaveMu.Lock()
@@ -67,10 +70,10 @@ func (c *Cluster) gathering(t *ownership.Table) bool {
 		return false
 	}
 
-	releases := map[string]bool{}
+	releases, record := map[string]bool{}, rights.Read(t)
 
 	for _, m := range t.Members {
-		if m.Hosting && !m.Fenced {
+		if m.Hosting && !m.Fenced && record.Of(&m).Standing != admin.Rejected {
 			releases[m.Release] = true
 		}
 	}

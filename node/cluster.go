@@ -68,6 +68,7 @@ func (n *Node) openCluster(shared *core.Config, stored *storage.Config) error {
 		Shards:             n.cfg.Shards,
 		DataDir:            n.cfg.DataDir,
 		Keeper:             len(shared.Kinds.Kinds) == 0,
+		Automatic:          n.cfg.drivesRollouts(),
 		FailoverAfter:      n.cfg.FailoverAfter,
 		FenceAfter:         n.cfg.FenceAfter,
 		NoEarlyFence:       !n.cfg.FenceEarly,
@@ -97,6 +98,7 @@ func (n *Node) withCallbacks(c cluster.Config) cluster.Config {
 	c.Checkpointed = func() segue.Incarnation { return n.storage.Restorer.Latest() }
 	c.Judgement = func() rollout.Judgement { return n.release.Gates.Judgement() }
 	c.AwaitsSuccessor = func() bool { return n.core.Lifecycle.AwaitsSuccessor.Load() }
+	c.Heirs = func() ownership.Heirs { return n.operate.Drainer.Heirs() }
 	c.Kept = func(ctx context.Context) (segue.Incarnation, []segue.ShardID) { return n.storage.Offer(ctx) }
 	c.Standings = func() map[segue.ShardID]coverage.Standing { return n.storage.Standings() }
 	c.Asked = func(ctx context.Context, from segue.NodeID, b []byte) ([]byte, error) {

@@ -14,6 +14,9 @@ import (
 // cachedFor is how long a resolver may answer with outdated addresses. The value is the DNS cache time of Kubernetes.
 const cachedFor = 30 * time.Second
 
+// dockerResolver knows the healthy tasks of a service itself. If there are none, it asks other servers, and fails where it reaches none.
+const dockerResolver = "127.0.0.11:53"
+
 // A PendingSeed is a seed that may belong to a cluster that this node has not found yet.
 type PendingSeed struct {
 	// Addr is its "ip:port", or its name while the lookup is outstanding.
@@ -54,6 +57,14 @@ func (g *Gossip) HungUpSeeds() []string {
 	return addrs
 }
 
+// LookupFails reports whether the last lookup of a seed has failed without showing that the name has no addresses.
+func (g *Gossip) LookupFails() bool {
+	g.seeds.mu.Lock()
+	defer g.seeds.mu.Unlock()
+
+	return slices.ContainsFunc(g.cfg.Seeds, func(seed string) bool { return g.seeds.failed[seed] })
+}
+
 // seedTracker records what the seeds resolve to and the last attempt to contact each address.
 type seedTracker struct {
 	listsAll bool // Config.SeedsListAll
@@ -62,6 +73,7 @@ type seedTracker struct {
 	mu       sync.Mutex // guards the fields below
 	resolved map[string][]netip.AddrPort
 	timedOut map[string]bool // names whose last lookup timed out
+	failed   map[string]bool // names whose last lookup did not show whether they have addresses
 	uncached map[string]bool // names whose last lookup succeeded, with an answer that is newer than this node
 	attempts map[netip.AddrPort]attempt
 }
@@ -81,7 +93,7 @@ func (s *seedTracker) lookedUp(seed string, addrs []netip.AddrPort, err error) {
 
 	if s.resolved == nil {
 		s.resolved, s.timedOut = map[string][]netip.AddrPort{}, map[string]bool{}
-		s.uncached = map[string]bool{}
+		s.uncached, s.failed = map[string]bool{}, map[string]bool{}
 	}
 
 	s.uncached[seed] = err == nil && time.Since(s.started) > cachedFor+lookupTimeout
@@ -90,9 +102,12 @@ func (s *seedTracker) lookedUp(seed string, addrs []netip.AddrPort, err error) {
 	s.timedOut[seed] = ok && netErr.Timeout()
 
 	// A failing resolver is no evidence that the addresses it gave before are gone.
-	if dnsErr, ok := errors.AsType[*net.DNSError](err); ok && !dnsErr.IsNotFound {
+	dnsErr, ok := errors.AsType[*net.DNSError](err)
+	if ok && !dnsErr.IsNotFound {
 		addrs = s.resolved[seed]
 	}
+
+	s.failed[seed] = ok && !dnsErr.IsNotFound && dnsErr.Server != dockerResolver
 
 	s.resolved[seed] = addrs
 }

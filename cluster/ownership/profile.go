@@ -27,6 +27,9 @@ type Profile struct {
 	// rehearsal, or what its last stage waits for. Other nodes show it.
 	Preparing string `msgpack:"cp,omitempty"`
 
+	// Heirs says which nodes may get this node's shards when it drains.
+	Heirs Heirs `msgpack:"he,omitempty"`
+
 	// LowMemory is set while the node declines incoming shards and mirrors.
 	LowMemory bool `msgpack:"lm,omitempty"`
 	// MemoryPercent is the share of its memory limit that the node uses, rounded down to tens; 0 is also unknown.
@@ -50,6 +53,16 @@ type Profile struct {
 	Unencodable        int    `msgpack:"ue,omitempty"`
 	UnencodableExample string `msgpack:"ux,omitempty"`
 }
+
+// Heirs is a choice of the nodes to which a draining node hands its state. The numbers are part of the wire format.
+type Heirs uint8
+
+// The choices, each stricter than the one before.
+const (
+	AnyHeirs      Heirs = iota // also nodes that only hold the state
+	ServingHeirs               // also nodes on trial
+	ApprovedHeirs              // nodes whose release is or was approved
+)
 
 // Restricted reports whether shards should go to other nodes if possible.
 func (p Profile) Restricted() bool { return p.Unproven() || p.Declines() }

@@ -5,13 +5,15 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // Drain returns the commands that a draining node still needs, or none if it is not draining.
 //
 // The node's shards go to the release that [Heading] returns, which may be its own. During a forward rollout they
 // go to a peer of the same release, so that the new release gets no more than the stage's share, and to the new
-// release only if no peer is left. Moves to eligible nodes are not changed.
+// release only if no peer is left. Moves to eligible nodes are not changed. The node's profile can exclude
+// releases that are not approved; see [ownership.Heirs].
 //
 // A held shard has failed to move to another release. It is tried once with a peer of the same release, which
 // needs no conversion, and otherwise stays. Parked processes move without being decoded. Moves to the draining
@@ -23,8 +25,10 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 		return nil
 	}
 
+	heirs := heirsOf(t, node)
 	d := drain{
-		t: t, load: LoadOf(t), any: Hosts(t, Any), peers: Hosts(t, OfRelease(m.Release)), fallbackHosts: fallbackHosts(t, m.Release),
+		t: t, load: LoadOf(t), holders: rights.Holders(t),
+		any: Hosts(heirs, Any), peers: Hosts(heirs, OfRelease(m.Release)), fallbackHosts: fallbackHosts(heirs, m.Release),
 	}
 
 	for id, s := range t.All() {
@@ -52,11 +56,12 @@ type drain struct {
 	t                         *ownership.Table
 	load                      Load
 	any, peers, fallbackHosts []segue.NodeID
+	holders                   map[segue.NodeID]bool
 
-	// own are moves in the active rollout's direction, which its ledger counts; other are the remaining moves; and
-	// back are cancellations of moves to the node.
-	own, other, back []ownership.Move
-	free             []segue.ShardID
+	// own are moves in the active rollout's direction, which its ledger counts; unread go to holders, which do not
+	// convert them; other are the remaining moves; and back are cancellations of moves to the node.
+	own, unread, other, back []ownership.Move
+	free                     []segue.ShardID
 }
 
 func (d *drain) move(id segue.ShardID, hosts []segue.NodeID) {
@@ -75,9 +80,12 @@ func (d *drain) move(id segue.ShardID, hosts []segue.NodeID) {
 	move := ownership.Move{Shard: id, To: to}
 	release := d.t.Members[to].Release
 
-	if ro, active := d.t.Active(); active && release == direction(ro) && release != d.t.Members[s.Owner].Release {
+	switch ro, active := d.t.Active(); {
+	case d.holders[to] && release != d.t.Members[s.Owner].Release:
+		d.unread = append(d.unread, move)
+	case active && release == direction(ro) && release != d.t.Members[s.Owner].Release:
 		d.own = append(d.own, move)
-	} else {
+	default:
 		d.other = append(d.other, move)
 	}
 }
@@ -107,9 +115,5 @@ func (d *drain) commands() []ownership.Command {
 		}
 	}
 
-	if len(d.free) > 0 {
-		cmds = append(cmds, ownership.Unhold{Shards: d.free})
-	}
-
-	return cmds
+	return append(cmds, reassign(d.unread, ownership.CauseStop, d.free)...)
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // Heading returns the release that should receive shards that need a new node, or "" if there are no hosts. During
-// a rollout, that is the release that shards are moving to, if it has hosts. Otherwise it is the release of the
-// host that joined last, even if its version is lower. Hosts that predate the last rollout and run the release
-// that it moved away from count only if there are no others.
+// a rollout, that is the release that shards are moving to, if it has hosts. Otherwise it is the release with
+// the best standing and, among several, that of the host that joined last.
 func Heading(t *ownership.Table) string {
 	if ro, ok := t.Active(); ok {
 		if release := direction(ro); len(Hosts(t, OfRelease(release))) > 0 {
@@ -22,17 +22,7 @@ func Heading(t *ownership.Table) string {
 		}
 	}
 
-	hosts, left := Hosts(t, Any), abandoned(t)
-	led := func(id segue.NodeID) bool {
-		m := t.Members[id]
-
-		return m.Release == left && uint64(m.Inc) < t.Rollouts[len(t.Rollouts)-1].Since
-	}
-
-	if others := slices.DeleteFunc(slices.Clone(hosts), led); len(others) > 0 {
-		hosts = others
-	}
-
+	hosts := bestStanding(t, rights.Read(t), Hosts(t, Any))
 	if len(hosts) == 0 {
 		return ""
 	}
@@ -49,25 +39,6 @@ func direction(ro *ownership.Rollout) string {
 	}
 
 	return ro.To
-}
-
-// abandoned returns the release that the last rollout moved away from, or "". Only another rollout should move
-// shards back to it. Version order cannot identify it, because an undo goes to a lower version.
-func abandoned(t *ownership.Table) string {
-	for _, ro := range slices.Backward(t.Rollouts) {
-		switch ro.Phase {
-		case ownership.Completed:
-			return ro.From
-		case ownership.RolledBack:
-			return ro.To
-		case ownership.Pending, ownership.Preflight, ownership.Rehearsing, ownership.Progressing, ownership.Paused,
-			ownership.Gating, ownership.Baking, ownership.Finalizing, ownership.Aborting, ownership.RollingBack,
-			ownership.Failed:
-			return ""
-		}
-	}
-
-	return ""
 }
 
 // Releases returns the releases of the hosts of t, newest first, as ordered by

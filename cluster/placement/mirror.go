@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // Mirrors returns the commands that assign a mirror to exactly the shards that need one. The callback reports
@@ -21,6 +22,8 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 	if t.Level < ownership.LevelMirrors {
 		return nil
 	}
+
+	t = distrustHolders(t)
 
 	var (
 		hosts = mirrorHosts(t)
@@ -62,6 +65,20 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 	}
 
 	return append(cmds, Unmirror(t, func(s *ownership.Shard) bool { return ends[s] })...)
+}
+
+// distrustHolders returns a view of t in which the nodes that may not serve are unchecked, even if they were ready before.
+func distrustHolders(t *ownership.Table) *ownership.Table {
+	profiles := map[segue.NodeID]ownership.Profile{}
+	maps.Copy(profiles, t.Profiles)
+
+	for id := range rights.Holders(t) {
+		p := profiles[id]
+		p.Unchecked = true
+		profiles[id] = p
+	}
+
+	return t.WithProfiles(profiles)
 }
 
 // mirrorHosts returns the nodes that can take a new mirror now.

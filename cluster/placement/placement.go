@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // Load is the number of shards that each node will have once all assignments are carried out.
@@ -38,27 +39,31 @@ func Holder(s *ownership.Shard) segue.NodeID {
 
 // Hosts returns the cluster's preferred targets that satisfy accept, sorted by node ID. Preferred are nodes that
 // have memory headroom and whose release can read the cluster's state. Without any, the targets are nodes that are
-// still checking their release, then incompatible nodes, which can park state, and finally nodes that are low on
-// memory. In a table without profiles it equals [Eligible].
+// still checking their release, then incompatible nodes, which can park state, then nodes that are low on
+// memory, and finally nodes that would only hold the state, because their release is not approved.
 func Hosts(t *ownership.Table, accept func(*ownership.Member) bool) []segue.NodeID {
-	best := math.MaxInt
+	best, holders := math.MaxInt, rights.Holders(t)
 
 	for id, m := range t.Members {
 		if receives(&m) && !m.Suspended {
-			best = min(best, penalty(t.Profiles[id]))
+			best = min(best, penalty(t.Profiles[id], holders[id]))
 		}
 	}
 
-	return Eligible(t, func(m *ownership.Member) bool { return accept(m) && penalty(t.Profiles[m.Node]) <= best })
+	return Eligible(t, func(m *ownership.Member) bool {
+		return accept(m) && penalty(t.Profiles[m.Node], holders[m.Node]) <= best
+	})
 }
 
 // penalty ranks a node as a target; lower is better.
-func penalty(p ownership.Profile) int {
-	const unchecked, incompatible, lowMemory = 1, 2, 3
+func penalty(p ownership.Profile, holder bool) int {
+	const unchecked, incompatible, lowMemory, holds = 1, 2, 3, 6
 
 	n := 0
 
 	switch {
+	case holder:
+		n = holds
 	case p.Incompatible != "":
 		n = incompatible
 	case p.Unchecked:

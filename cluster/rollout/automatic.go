@@ -18,7 +18,7 @@ type Automatic struct {
 	StageTime int64          // the real wait after a stage, in milliseconds
 }
 
-const automaticID = "auto/%d/replicas=%d/stage-ms=%d"
+const automaticID = wiretext.AutomaticPrefix + "%d/replicas=%d/stage-ms=%d"
 
 // RequestID returns the ID of the rollout. It is the same on all nodes that start it concurrently.
 func (a Automatic) RequestID(to string) string {
@@ -45,23 +45,20 @@ func parseAutomatic(id string) (Automatic, bool) {
 	return a, err == nil && a.Replicas > 0
 }
 
-// notStarted is the suffix of a release name that no node can have.
-const notStarted = " (not started)"
-
 // Reject turns a start into the record of a rollout that failed before its first move. The
 // record's target has no nodes, so a leader of any version rolls it back without assigning a shard.
 func Reject(start ownership.RolloutStart, reason string) ownership.RolloutStart {
 	return ownership.RolloutStart{
-		Request: start.Request, From: start.From, To: start.To + notStarted, Stages: start.Stages,
+		Request: start.Request, From: start.From, To: start.To + wiretext.NotStarted, Stages: start.Stages,
 		Actor: start.Actor, Reason: clip(reason), At: start.At,
 	}
 }
 
 // Rejected reports whether ro was made by [Reject]. Its Reason is then the failure.
-func Rejected(ro *ownership.Rollout) bool { return strings.HasSuffix(ro.To, notStarted) }
+func Rejected(ro *ownership.Rollout) bool { return strings.HasSuffix(ro.To, wiretext.NotStarted) }
 
 // Target returns the release that a rollout was requested for.
-func Target(ro *ownership.Rollout) string { return strings.TrimSuffix(ro.To, notStarted) }
+func Target(ro *ownership.Rollout) string { return strings.TrimSuffix(ro.To, wiretext.NotStarted) }
 
 // Outcome returns why a rollout is in its phase.
 func Outcome(ro *ownership.Rollout) string {

@@ -6,6 +6,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
@@ -91,7 +92,12 @@ func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int
 	// The target release has no host. Wait until drains and failovers have taken all shards off it, then roll
 	// back.
 	if nothing := share.At == 0 && share.Moving == 0 && len(stay) == 0 && len(p.with(ro.To, busy)) == 0; nothing && hosted(t, ro.From) {
-		return advance(ro, ownership.RollingBack, ro.Stage, wiretext.NoNodeLeft(ro.To), now)
+		message := wiretext.NoNodeLeft(ro.To)
+		if ro.Ledger.Restarts > 0 && !rights.Survives(t, ro.From, ro.Since) {
+			message = wiretext.Outage
+		}
+
+		return advance(ro, ownership.RollingBack, ro.Stage, message, now)
 	}
 
 	return p.commands()

@@ -32,7 +32,7 @@ func Judged(ro *ownership.Rollout) bool {
 }
 
 // Judge returns the commands that follow from the active rollout's gate results. If a gate
-// fails, the rollout rolls back, even while baking, provided that the source release has a
+// fails, the rollout rolls back, even while baking; a manual one only if the source release has a
 // node. After a wait between stages, it continues if all gates pass, and pauses for an
 // operator if they have no data. The time is in Unix milliseconds.
 func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
@@ -49,7 +49,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 	urgent := j.Fixes && !automatic // the target's nodes advance an automatic rollout
 
 	switch {
-	case j.Verdict == gate.Fail && Judged(ro) && hosted(t, ro.From):
+	case j.Verdict == gate.Fail && Judged(ro) && (automatic || hosted(t, ro.From)):
 		return advance(ro, ownership.RollingBack, ro.Stage, j.Why, at)
 	case ro.Phase != ownership.Gating || (at-ro.Updated < stageTime(t, ro) && !urgent):
 		return nil

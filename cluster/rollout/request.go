@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // A Request asks for a rollout. Texts are at most [ownership.MaxTextLen] bytes.
@@ -218,30 +219,20 @@ func (r Request) validate(stages []uint8) error {
 	return errors.Join(errs...)
 }
 
-// origin returns the release that owns the most shards, other than the target release.
+// origin returns the release that a rollout replaces.
 func origin(t *ownership.Table, to string) (string, error) {
-	shards, owned := map[string]int{}, false
-
-	for i := range t.Shards {
-		r := t.Members[t.Shards[i].Owner].Release
-		owned = owned || r != ""
-
-		if r != to && r != "" {
-			shards[r]++
-		}
+	record := rights.Read(t)
+	unserved, _ := record.Unserved()
+	owners := func(match func(release string) bool) bool {
+		return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return !s.Owner.IsZero() && match(t.Members[s.Owner].Release) })
 	}
 
-	best := ""
-	for r, n := range shards {
-		if n > shards[best] || (n == shards[best] && r > best) {
-			best = r
-		}
-	}
-
-	switch {
-	case best != "":
-		return best, nil
-	case owned:
+	switch from := record.Source(to); {
+	case from != "" && (unserved > 0 || owners(func(release string) bool { return release != to })):
+		return from, nil
+	case owners(func(release string) bool { return release != to }):
+		return "", fmt.Errorf("release %s is approved, and its shards return to it without a rollout: %w", to, segue.ErrRefused)
+	case owners(func(release string) bool { return release == to }):
 		return "", fmt.Errorf("release %s already owns every shard: %w", to, segue.ErrRefused)
 	}
 

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 // fate classifies a node by whether it will remain in the cluster.
@@ -33,18 +34,19 @@ type nodeState struct {
 	unsure bool // has not applied the configuration yet, but Config.Confirm has not elapsed
 	near   bool // has caught up enough to take over leadership
 
-	provisional bool // the quorum should not depend on its release; see [trust]
+	provisional bool // the quorum should not depend on its release; see [fallback]
 
 	crowding int // sum of its failure-domain overlaps with the other remaining voters
 }
 
 // planner holds the nodes of a [View], classified by role and sorted with the best voter first.
 type planner struct {
-	cfg     Config
-	view    *View
-	heading string
-	trust   trust
-	wanted  int
+	cfg      Config
+	view     *View
+	heading  string
+	record   *rights.Record
+	fallback string
+	wanted   int
 
 	leader   nodeState
 	voters   []nodeState // the leader included
@@ -53,7 +55,8 @@ type planner struct {
 }
 
 func (c Config) planner(v *View) *planner {
-	k := &planner{cfg: c, view: v, heading: placement.Heading(v.Table), trust: trustOf(v.Table), wanted: odd(v.Wanted)}
+	k := &planner{cfg: c, view: v, heading: placement.Heading(v.Table), record: rights.Read(v.Table), wanted: odd(v.Wanted)}
+	k.fallback = fallback(v.Table, k.record)
 	known := map[segue.NodeID]bool{}
 
 	for _, s := range v.Servers {

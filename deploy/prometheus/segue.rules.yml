@@ -122,6 +122,13 @@ groups:
         annotations:
           summary: "The release of {{ $labels.instance }} cannot take the cluster's state."
           action: "segue members; deploy a compatible release, or override with segue allow-release"
+      - alert: SegueReleaseNotApproved
+        expr: segue_unserved_shards > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} holds {{ $value }} shards and serves none, because its release is not approved."
+          action: "segue status; start a node of the approved release, or let this one serve with segue allow-release RELEASE"
       - alert: SegueProcessesPoisoned
         expr: sum(segue_poisoned_processes) > 0
         labels: {severity: critical}

@@ -81,6 +81,9 @@ type AdminBackend interface {
 	// cannot take the cluster's state. A release that no member runs is refused.
 	AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error)
 
+	// RevokeRelease ends the effect of AllowRelease. A release without an override is refused.
+	RevokeRelease(ctx context.Context, release string) (admin.AllowedRelease, error)
+
 	// StartRollout starts a rollout. A repeated request ID returns the rollout that it started, in any phase.
 	StartRollout(ctx context.Context, r admin.StartRequest) (admin.Rollout, error)
 

@@ -45,6 +45,7 @@ func (a *adminHandler) rolloutRoutes() []route {
 		streamRoute[admin.RehearsalRequest, admin.Rehearsal](http.MethodPost, "/v1/rehearsals", "rehearse",
 			"Rehearse a rollout; the last line is the result, and disconnecting cancels", a.rehearse),
 		changeRoute(a, "/v1/allowed-releases", "allowRelease", "Let an incompatible release become ready", a.allowRelease),
+		changeRoute(a, "/v1/revoked-releases", "revokeRelease", "End the override of a release", a.revokeRelease),
 		readRoute(a, "/v1/rollouts", "listRollouts", "Rollouts, newest first", a.rollouts),
 		readRoute(a, "/v1/rollouts/{revision}", "getRollout", "One rollout", a.rollout),
 		createRoute(a, "/v1/rollouts", "startRollout", "Start a rollout", a.start),

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
@@ -220,27 +222,25 @@ func (d *decider) resume(o *orphan) {
 	abandoned := d.ev.Members[o.Owner].Abandoned
 
 	switch {
-	case ok && (abandoned || o.known.Orphaned >= d.ev.ReleaseWait || !d.unsuited(o, d.t.Members[to].Release)):
+	case ok && (abandoned || o.known.Orphaned >= d.ev.ReleaseWait || !d.unsuited(o, to)):
 		d.give(o, to, 0)
 	case !ok && !databaseReturns(d.t, o.Owner, new(d.ev.Members[o.Owner])):
 		d.lose(o)
 	}
 }
 
-// unsuited reports whether a shard should wait for its owner's release instead of going to the given release,
-// whose nodes restarted first after an outage. It waits if that is the older release of an active rollout, which
-// cannot read the newer one's records, or the release that the last rollout rejected.
-func (d *decider) unsuited(o *orphan, release string) bool {
-	if len(d.t.Rollouts) == 0 {
-		return false
+// unsuited reports whether a shard should wait for its owner's release instead of going to a node of another, which restarted
+// first after an outage. It waits if that is the older release of an active rollout, which cannot read the newer one's records,
+// or one that is not approved.
+func (d *decider) unsuited(o *orphan, to segue.NodeID) bool {
+	if ro, active := d.t.Active(); active && d.t.Members[o.Owner].Release == newerRelease(ro) {
+		return true
 	}
 
-	last := &d.t.Rollouts[len(d.t.Rollouts)-1]
-	if last.Phase.Ended() {
-		return last.Phase == ownership.RolledBack && last.To == release
-	}
+	m, record := d.t.Members[to], rights.Read(d.t)
+	own := record.Of(&m)
 
-	return d.t.Members[o.Owner].Release == newerRelease(last)
+	return own.Heir == ownership.AnyHeirs || (own.Standing != admin.OnTrial && record.Recorded(m.Release).Standing == admin.Rejected)
 }
 
 func newerRelease(ro *ownership.Rollout) string {

@@ -39,10 +39,21 @@ func (p PerRollout[V]) Of(revision segue.Revision) Key[V] {
 }
 
 // Fits reports whether a value is small enough to be stored.
-func (p PerRollout[V]) Fits(value V) bool {
-	text, err := p.kind.encode(value)
+func (p PerRollout[V]) Fits(value V) bool { return p.Of(0).Fits(value) }
+
+// Fits reports whether a value is small enough to be stored.
+func (k Key[V]) Fits(value V) bool {
+	text, err := k.kind.encode(value)
 
 	return err == nil && len(text) <= ownership.MaxNoteLen
+}
+
+// PerStart is a kind of note that a run of a node can have before it has an incarnation.
+type PerStart[V any] struct{ kind *kind[V] }
+
+// Of returns the key of the note of the run with a start token.
+func (p PerStart[V]) Of(start uint64) Key[V] {
+	return Key[V]{p.kind, ownership.ClusterNotes, strings.TrimSuffix(p.kind.Key, "{start}") + strconv.FormatUint(start, 10)}
 }
 
 // PerHook is a kind of note that each hook of each rollout can have. A hook is a point in a rollout at which a

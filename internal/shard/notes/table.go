@@ -61,6 +61,15 @@ var (
 	Roster = single(declare(
 		Spec{Key: "roster", Owner: "autorollout", Versioning: EveryChange, Eviction: Never}, jsonCodec[[]string]()))
 
+	// Releases holds the standing of recent releases. Read it with package rights. Segue 0.6.0 ignores it.
+	Releases = single(declare(
+		Spec{Key: "releases", Owner: "approval", Versioning: EveryChange, Eviction: Never}, jsonCodec[Record]()))
+
+	// Automatic is set before a node with automatic rollouts joins. Such a node serves only with an approval. Segue 0.6.0
+	// ignores it.
+	Automatic = PerStart[Marker]{declare(
+		Spec{Key: "automatic/{start}", Owner: "cluster", Versioning: Once, Eviction: WithIncarnations}, markerCodec("automatic"))}
+
 	// Webhook holds which node posts the cluster's alerts to the webhook URL, and how far it has got.
 	Webhook = single(declare(
 		Spec{Key: "webhook", Owner: "hooks", Versioning: EveryWrite, Eviction: Never}, jsonCodec[WebhookCursor]()))

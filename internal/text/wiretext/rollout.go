@@ -26,6 +26,18 @@ func NoNodeLeft(release string) string { return "no node of release " + release 
 // IsNoNodeLeft recognizes [NoNodeLeft].
 func IsNoNodeLeft(message, release string) bool { return message == NoNodeLeft(release) }
 
+// Outage is the message of a rollout that turns back because its target has no nodes after a crash that no node of its source survived.
+const Outage = "all nodes crashed"
+
+// NotStarted is appended to the target of a rollout that failed before its first move. No node can have such a release.
+const NotStarted = " (not started)"
+
+// AutomaticPrefix begins the request ID of an automatic rollout.
+const AutomaticPrefix = "auto/"
+
+// IsAutomatic recognizes the request ID of an automatic rollout.
+func IsAutomatic(request string) bool { return strings.HasPrefix(request, AutomaticPrefix) }
+
 const neededToJudge = "are needed to judge"
 
 // TooFewTurns ends the reason of a gate that has too little data on the "old" or the "new" release.

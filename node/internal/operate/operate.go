@@ -84,6 +84,7 @@ func New(cfg *Config, b Below) *Subsystem {
 		Lifecycle: c.Lifecycle,
 		Storage:   b.Storage.Writer,
 		Fitness:   b.Storage.Fitness,
+		Approval:  b.Release.Approval,
 		Terms:     cfg.Terms,
 	}
 
@@ -174,6 +175,7 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 	h := b.Process.Host
 
 	plane := &dataplane.Plane{
+		Rights:         b.Release.Approval.Follow,
 		Cluster:        c.Cluster,
 		Host:           h,
 		Kinds:          c.Kinds.Kinds,

@@ -25,6 +25,7 @@ func (s *Subsystem) Profile() ownership.Profile {
 
 	p.Zone = s.cfg.Zone
 	p.Machine = s.cfg.Machine
+	p.Heirs = s.Drainer.Heirs()
 	p.ReplacesMirrors = true
 	p.Restoring = stored.Restorer.Latest() != 0 || c.Lifecycle.Restoring.Load()
 
@@ -63,6 +64,7 @@ func (s *Subsystem) addGauges() {
 		Slowness:  s.API.Slowness,
 		Log:       c.Log,
 		Profile:   s.Profile,
+		Withheld:  s.below.Release.Approval.Withheld,
 		Stats:     p.Stats,
 		Packed:    p.Packer.Packed.Load,
 	})

@@ -23,7 +23,7 @@ func (s *Subsystem) addOrder(cfg *Config, c *core.Subsystem) {
 
 			return returns
 		},
-		Exempt: func(release string) bool { return c.Readiness.Allowed(release) || devmode.Current() != nil },
+		Exempt: func(release string) bool { return s.Approval.Allowed(release) || devmode.Current() != nil },
 	}
 	s.Preflight.Order = s.Order
 

@@ -3,6 +3,8 @@ package release
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/release/approval"
 	"github.com/segue-cluster/segue/node/internal/release/autorollout"
 	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
@@ -68,6 +71,7 @@ type Subsystem struct {
 	Preflight *preflight.Checker
 	Compat    *preflight.Compatibility
 	Guard     *preflight.AnswersGuard
+	Approval  *approval.Guard
 	Order     *order.Planner
 	Gates     *gates.Evaluator
 	Routes    *routestats.Stats
@@ -136,7 +140,17 @@ func (s *Subsystem) Connect(operator Operator, explain func(reason string) strin
 
 // addReadiness builds the components that keep a joining node unready until its release is accepted.
 func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subsystem) {
+	s.Approval = &approval.Guard{
+		Release:   c.Name.Release,
+		Automatic: cfg.Policy != nil,
+		Kinds:     slices.Collect(maps.Keys(c.Kinds.Kinds)),
+		Cluster:   c.Cluster,
+		Host:      p.Host,
+		Readiness: c.Readiness,
+		Log:       c.Log,
+	}
 	s.Compat = &preflight.Compatibility{
+		Approval:  s.Approval,
 		Set:       c.Kinds,
 		Name:      c.Name,
 		Cluster:   c.Cluster,
@@ -172,12 +186,16 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 			Judged:    s.Gates.Judged,
 			Visited:   s.Gates.Visited,
 			Observed:  s.Gates.Observed,
-			Stored:    cfg.Stored.ColdStart.Previous,
 			Log:       c.Log,
 		}
 		s.Compat.Review = s.Rollouts.Review
 
 		c.AddLoop(s.Rollouts.Run)
+		c.AddLoop(func(ctx context.Context) {
+			if c.Lifecycle.Wait(ctx) == nil {
+				s.Approval.Keep(ctx, cfg.Stored.ColdStart.Identify)
+			}
+		})
 	case cfg.ChecksAnswers:
 		s.Compat.Review = s.Guard.Review
 	}

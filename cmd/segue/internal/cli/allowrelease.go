@@ -9,24 +9,34 @@ import (
 )
 
 func newAllowRelease(a *app) *cobra.Command {
-	return &cobra.Command{
+	var revoke bool
+
+	cmd := &cobra.Command{
 		Use:   "allow-release RELEASE",
-		Short: "Let an incompatible or rejected release become ready",
-		Long: "Override the compatibility check and --auto-rollout for the running nodes of a release and for those\n" +
-			"that join later.\n\n" +
+		Short: "Let an incompatible or rejected release serve",
+		Long: "Approve a release, and override the compatibility check and --auto-rollout for its running nodes and for\n" +
+			"those that join later. The override survives restarts, and lasts until another release replaces this one.\n\n" +
 			"When the last compatible node stops, the processes that the release cannot read are parked: they are\n" +
 			"kept, but not served until a release that can read them joins. \"segue plan\" shows what is incompatible.",
 		GroupID: groupChange,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
-				r, err := retry(ctx, a, func(ctx context.Context) (admin.AllowedRelease, error) { return c.AllowRelease(ctx, args[0]) })
+				change, done := c.AllowRelease, "allowed release "
+				if revoke {
+					change, done = c.RevokeRelease, "revoked the override of release "
+				}
+
+				r, err := retry(ctx, a, func(ctx context.Context) (admin.AllowedRelease, error) { return change(ctx, args[0]) })
 				if err != nil {
 					return err
 				}
 
-				return a.Print(r, func() string { return "allowed release " + r.Release + "\n" })
+				return a.Print(r, func() string { return done + r.Release + "\n" })
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&revoke, "revoke", false, "end the override and reject the release; with --auto-rollout, its nodes stop serving")
+
+	return cmd
 }

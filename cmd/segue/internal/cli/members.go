@@ -114,6 +114,11 @@ func (a *app) memberTable(members []admin.Member) *render.Table {
 		t.Columns = append(t.Columns, render.Column{Name: "ZONE"}, render.Column{Name: "MACHINE"})
 	}
 
+	judged := slices.ContainsFunc(members, func(m admin.Member) bool { return m.Standing != "" }) // not under Segue 0.6.0
+	if judged {
+		t.Columns = append(t.Columns, render.Column{Name: "STANDING"})
+	}
+
 	for _, m := range members {
 		shards := ""
 		processes := ""
@@ -135,6 +140,10 @@ func (a *app) memberTable(members []admin.Member) *render.Table {
 		}
 		if located {
 			row = append(row, m.Zone, m.Machine)
+		}
+
+		if judged {
+			row = append(row, phrase.Code(string(m.Standing)))
 		}
 
 		t.Add(row...)
@@ -171,6 +180,16 @@ func (a *app) memberNotes(members []admin.Member) {
 	}
 
 	a.Notef("%s, %s", phrase.Plural(uint64(len(members)), "node", "nodes"), summary)
+
+	explained := map[[2]string]bool{}
+
+	for _, m := range members {
+		if key := [2]string{m.Release, m.DecidedBy}; m.Standing != "" && !explained[key] {
+			explained[key] = true
+
+			a.Notef("release %s is %s: %s", render.Printable(m.Release), phrase.Code(string(m.Standing)), render.Printable(m.DecidedBy))
+		}
+	}
 
 	for _, m := range members {
 		for _, f := range m.Flags {

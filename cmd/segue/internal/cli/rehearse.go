@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -286,7 +287,7 @@ func (a *app) rehearsalText(re admin.Rehearsal) string {
 	s.Line("Took", "%s", phrase.Took(time.Duration(re.Seconds*float64(time.Second))))
 	s.Line("Rehearsed", "%s of %s", phrase.Count(re.Rehearsed), phrase.Plural(re.Processes, "process", "processes"))
 
-	for i, text := range re.Unfinished {
+	for i, text := range slices.Concat(re.Unfinished, re.Unseen) {
 		s.Line(render.FirstLabel(i, "Left out"), "%s", render.Cell(text))
 	}
 

@@ -65,8 +65,8 @@ func (a *app) statusText(s admin.Status) string {
 
 	name := "Releases"
 	for _, r := range s.Releases {
-		t.Line(name, "%s  %s  %d/%d shards (%.1f%%)", render.Cell(r.Release),
-			phrase.Plural(uint64(max(r.Nodes, 0)), "node", "nodes"), r.Shards, s.Shards.Total, r.Share*100)
+		t.Line(name, "%s  %s  %d/%d shards (%.1f%%)%s", render.Cell(r.Release),
+			phrase.Plural(uint64(max(r.Nodes, 0)), "node", "nodes"), r.Shards, s.Shards.Total, r.Share*100, standingOf(&r))
 
 		name = ""
 	}
@@ -116,4 +116,13 @@ func stageWords(ro admin.RolloutSummary) string {
 
 	return fmt.Sprintf("stage %d/%d (%s), %d/%d shards", ro.Stage, len(ro.Stages), phrase.Stage(&ro, ro.Stage-1),
 		ro.Share.At, ro.Share.Total)
+}
+
+// standingOf returns the end of a release's line. Segue 0.6.0 reports no standing.
+func standingOf(r *admin.Release) string {
+	if r.Standing == "" {
+		return ""
+	}
+
+	return "  " + render.Cell(phrase.Code(string(r.Standing))+": "+r.DecidedBy)
 }

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -143,14 +144,25 @@ func (c *Content) loadChunks() error {
 		return nil
 	}
 
-	// The record alone is only the last delta, and must not be stored or passed on.
+	return cmp.Or(c.Park(), err)
+}
+
+// Park is an alternative to [Content.Load] that decodes nothing. It embeds any received chunks in the record, which alone is only the
+// last delta, and must not be stored or passed on.
+func (c *Content) Park() error {
+	if !c.Assembling() || len(c.record.Piece) == 0 { // a whole record supersedes the chunks
+		c.large = nil
+
+		return nil
+	}
+
 	if incomplete := c.large.in.packInto(c.record); incomplete != nil {
 		return incomplete
 	}
 
 	c.large = nil
 
-	return err
+	return nil
 }
 
 // build decodes the state of the record, and adds the entries of a unless that is nil.

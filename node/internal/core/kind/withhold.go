@@ -19,6 +19,7 @@ const (
 	RehearsalOnly Cause = iota // the node runs with --rehearsal-only
 	WrongAnswers               // a rollout check found this release's answers to differ from the previous one's
 	Replaced                   // another major version was finalized
+	Unapproved                 // the release may only hold state: nothing runs, and no state is decoded
 	causes
 )
 

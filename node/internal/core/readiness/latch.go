@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -31,7 +32,7 @@ const errChecking PendingError = "checking whether this release can take the clu
 
 // A Waiver holds the peers' reasons to let a node become ready regardless of the check. It is part of the wire format.
 type Waiver struct {
-	Allowed bool `msgpack:"a"` // an operator has allowed the release
+	Allowed bool `msgpack:"a"` // an operator has allowed the release; only Segue 0.6.0 and earlier read it
 	Reader  bool `msgpack:"r"` // the release can read state that is parked at the peer
 	// Consent is set if an operator has accepted that a schema.Restart step of this release ends processes. A
 	// check that failed because of that step may then pass.
@@ -58,27 +59,34 @@ type Cluster interface {
 
 // A Latch decides whether one incarnation of a node may become ready. Its methods may be called concurrently.
 type Latch struct {
-	release string
-	log     *slog.Logger
-	opened  chan struct{}
+	release  string
+	log      *slog.Logger
+	opened   chan struct{}
+	announce func() // closes opened, once
 
 	mu        sync.Mutex // guards the fields below
 	closed    error      // why the node is not ready; stays nil once the latch has opened
 	unchecked bool
 	reason    string
-	hold      Hold            // the latest result of the review callback; see [Latch.Run]
-	allowed   map[string]bool // releases that an operator has allowed
+	hold      Hold // the latest result of the review callback; see [Latch.Run]
+	allowed   bool // an operator has allowed the release
 }
 
 // NewLatch returns a closed latch for a node of the release.
 func NewLatch(release string, log *slog.Logger) *Latch {
-	return &Latch{release: release, log: log, opened: make(chan struct{}), closed: errChecking, allowed: map[string]bool{}}
+	opened := make(chan struct{})
+
+	return &Latch{release: release, log: log, opened: opened, announce: sync.OnceFunc(func() { close(opened) }), closed: errChecking}
 }
 
-// Err returns why the node is not ready, nil if the latch is open.
+// Err returns why the node is not ready, nil if the latch is open or the release is allowed.
 func (l *Latch) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	if l.allowed {
+		return nil
+	}
 
 	return l.closed
 }
@@ -89,9 +97,9 @@ func (l *Latch) Describe(p *ownership.Profile) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	p.Unchecked = l.unchecked
+	p.Unchecked = l.unchecked && !l.allowed
 	p.Incompatible = l.reason
-	p.Allowed = l.reason != "" && l.closed == nil
+	p.Allowed = l.reason != "" && l.allowed
 
 	if l.hold.Reason != "" {
 		p.Unchecked, p.Preparing = true, l.hold.Progress
@@ -102,38 +110,23 @@ func (l *Latch) Describe(p *ownership.Profile) {
 	}
 }
 
-// Allow records an operator's override for a release, which need not be this node's.
-func (l *Latch) Allow(release string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	l.allowed[release] = true
-
-	if release == l.release {
-		l.open()
-	}
-}
-
-// Allowed reports whether this node knows of an override for the release.
-func (l *Latch) Allowed(release string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	return l.allowed[release]
+// Allow says whether an operator's override is in force. The checks continue, and apply again once it is revoked.
+func (l *Latch) Allow(allowed bool) {
+	l.update(func() {
+		l.allowed = allowed
+		if allowed {
+			l.announce()
+		}
+	})
 }
 
 // Open opens the latch without a check.
-func (l *Latch) Open() { l.update(l.open) }
-
-// open opens the latch. The caller holds l.mu.
-func (l *Latch) open() {
-	if l.closed != nil {
-		l.closed = nil
-		close(l.opened)
-	}
+func (l *Latch) Open() {
+	l.update(func() { l.closed = nil })
+	l.announce()
 }
 
-// Opened returns a channel that is closed when the latch opens.
+// Opened returns a channel that is closed when [Latch.Err] first returns nil.
 func (l *Latch) Opened() <-chan struct{} { return l.opened }
 
 // Run checks until the node may become ready or ctx is done. The node must be a member. Once the release is known to
@@ -163,7 +156,7 @@ func (l *Latch) Run(ctx context.Context, self segue.NodeID, c Cluster, review fu
 		l.log.InfoContext(ctx, "release is no longer held back by the compatibility check")
 	}
 
-	if r.reader {
+	if r.reader && !r.automatic {
 		review = nil
 	}
 
@@ -172,7 +165,7 @@ func (l *Latch) Run(ctx context.Context, self segue.NodeID, c Cluster, review fu
 
 // Review is [Latch.Run] without the checks.
 func (l *Latch) Review(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
-	if review != nil && !l.await(ctx, c, review) {
+	if review != nil && !l.await(ctx, review) {
 		return
 	}
 
@@ -264,6 +257,7 @@ type checker struct {
 
 	nextAsk, nextCheck time.Time
 	reader             bool // the release passed only because it can read parked state
+	automatic          bool // the node serves only with an approval
 	consent            bool // Consent of the latest waiver
 }
 
@@ -279,14 +273,20 @@ func (r *checker) admitted(ctx context.Context) bool {
 		l        = r.latch
 		owners   []ownership.Member
 		siblings bool
+		runs     bool
 		own      ownership.Profile
 	)
 
 	l.Describe(&own)
-	r.cluster.View(func(t *ownership.Table) { owners, siblings = predecessors(t, r.self, own) })
+	r.cluster.View(func(t *ownership.Table) {
+		self := t.Members[r.self]
+		owners, siblings = predecessors(t, r.self, own)
+		r.automatic, runs = rights.Automatic(t, &self), rights.Read(t).Of(&self).Runs
+	})
 
+	// A failed check outlasts the nodes with which it compared, unless the release needs no approval or has one.
 	if len(owners) == 0 || time.Now().Before(r.nextAsk) {
-		return len(owners) == 0
+		return len(owners) == 0 && (runs || !l.incompatible())
 	}
 
 	if siblings && r.cluster.SameSchemas(ctx, owners) {
@@ -336,10 +336,6 @@ func (r *checker) judge(ctx context.Context, check func(context.Context) (reason
 	}
 
 	r.consent = w.Consent
-
-	if w.Allowed {
-		l.Allow(l.release)
-	}
 
 	return false
 }

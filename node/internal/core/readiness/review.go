@@ -3,7 +3,6 @@ package readiness
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
@@ -33,26 +32,9 @@ func (l *Latch) Held() bool {
 	return l.hold.Reason != "" && l.closed != nil
 }
 
-// await waits until review returns no hold or an operator allows the release. It reports false if ctx
-// ends first.
-func (l *Latch) await(ctx context.Context, c Cluster, review func() Hold) bool {
-	for nextAsk := time.Now(); !l.Allowed(l.release); {
-		h := review()
-		if h.Reason == "" {
-			break
-		}
-
-		// Ask the peers for an operator's override before setting the first hold: a node with a hold may start an
-		// automatic rollout, which an allowed release must skip.
-		if !time.Now().Before(nextAsk) {
-			nextAsk = time.Now().Add(askEvery)
-			if c.Waiver(ctx).Allowed {
-				l.Allow(l.release)
-
-				break
-			}
-		}
-
+// await waits until review returns no hold. It reports false if ctx ends first.
+func (l *Latch) await(ctx context.Context, review func() Hold) bool {
+	for h := review(); h.Reason != ""; h = review() {
 		l.setHold(ctx, h)
 
 		if !clock.Pause(ctx, pollEvery) {

@@ -26,8 +26,8 @@ func TestJudgeSample(t *testing.T) {
 			Failures: []admin.RehearsalFailure{{Process: "purse/a", From: tt.from}},
 		}
 
-		if got := readiness.JudgeSample(sample); (got != "") != tt.reject {
-			t.Errorf("%s: JudgeSample() = %q, want a reason: %v", name, got, tt.reject)
+		if got := readiness.JudgeSample(sample, false); (got != "") != tt.reject {
+			t.Errorf("%s: JudgeSample(, false) = %q, want a reason: %v", name, got, tt.reject)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -22,7 +23,7 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 		// The rollout has failed already, but still record the result of the gate "answers": the record keeps the
 		// release from serving the kinds in which it behaves differently.
 		if slices.Contains(req.Gates, admin.GateAnswers) {
-			if _, err := b.passAnswers(ctx, &req, b.nextRevision()); err != nil {
+			if _, err := b.passAnswers(ctx, &req, b.nextRevision()); err != nil && !errors.Is(err, segue.ErrRetry) {
 				return err
 			}
 		}

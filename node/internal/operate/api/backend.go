@@ -132,13 +132,3 @@ func (b *Backend) Rehearse(
 
 	return result, err
 }
-
-// AllowRelease implements [httpapi.AdminBackend].
-func (b *Backend) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
-	to, err := b.resolveRelease(release)
-	if err != nil {
-		return admin.AllowedRelease{}, err
-	}
-
-	return b.Compat.AllowRelease(ctx, to)
-}

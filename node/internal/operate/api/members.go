@@ -14,7 +14,7 @@ import (
 
 // Members implements [httpapi.AdminBackend].
 func (b *Backend) Members(ctx context.Context) []admin.Member {
-	return membersOf(b.flagSlow(b.Cluster.Survey(ctx)), b.Cluster.Counts(ctx))
+	return b.withStandings(membersOf(b.flagSlow(b.Cluster.Survey(ctx)), b.Cluster.Counts(ctx)))
 }
 
 // member returns the member with the given ID.

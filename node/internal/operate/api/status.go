@@ -65,6 +65,7 @@ func (b *Backend) Status() admin.Status {
 
 	checkAvailability(&s, b.Cluster)
 	reportAwaited(&s, members)
+	b.showStandings(&s)
 
 	if _, leased := b.Cluster.Unleased(); formed && !leased { // the count of parked processes comes with each lease
 		worsen(&s, admin.Degraded, "", "this node has had no lease yet, so it does not know of parked processes")

@@ -37,6 +37,7 @@ type Collector struct {
 	Log       *slog.Logger
 	Packed    func() uint64
 	Profile   func() ownership.Profile
+	Withheld  func() int // the shards that the node may not serve
 }
 
 // Describe implements prometheus.Collector. It describes nothing, because the set of metrics depends on the
@@ -190,6 +191,8 @@ func (c *Collector) collectRestrictions(ch chan<- prometheus.Metric) {
 	gauge := func(name, help string, v float64) { c.send(ch, prometheus.GaugeValue, name, help, v) }
 	profile, usage := c.Profile(), c.Memory.Usage()
 
+	gauge("segue_unserved_shards", "Shards that this node holds, but may not serve because its release is not approved.",
+		float64(c.Withheld()))
 	gauge("segue_release_incompatible", "1 while this node's release cannot take the cluster's state.", truth(profile.Incompatible != ""))
 	gauge("segue_memory_low", "1 while this node declines incoming shards and mirrors.", truth(profile.LowMemory))
 	gauge("segue_memory_used_bytes", "Memory in use, without garbage and page cache.", float64(usage.Used))

@@ -45,7 +45,8 @@ type Plane struct {
 	Trace          func() handoff.Trace // called once, for the driver
 	Outboxes       func() *handoff.Outboxes
 	Blocked        func([]handoff.StuckTurn)
-	Fatal          func(error) // stops the node
+	Rights         func(*ownership.Table) // called before the driver acts on a table
+	Fatal          func(error)            // stops the node
 
 	generation atomic.Uint64      // copy of the table's generation
 	offset     atomic.Uint64      // added to the generation in Token; see [notes.TokenOffset]
@@ -163,6 +164,8 @@ func (dp *Plane) begin(d *handoff.Driver) error {
 	dp.fedMu.Lock()
 	defer dp.fedMu.Unlock()
 
+	dp.Cluster.Table(dp.Rights)
+
 	for i := range states {
 		dp.Restorer.Follow(d, &states[i], index)
 	}
@@ -214,6 +217,7 @@ func (dp *Plane) feed(u cluster.Update) {
 		return
 	}
 
+	dp.Cluster.Table(dp.Rights)
 	dp.Restorer.Regroup(u.Shards, dp.Cluster.Shards())
 
 	if u.Type == 0 { // a Raft snapshot, which may have raised the generation

@@ -4,32 +4,52 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
+// joinTime is how long a node that has sought its quorum may take to join, once a leader is known.
+const joinTime = 30 * time.Second
+
 // Admitted implements [httpapi.Health]. It is for orchestrators that use one probe for both readiness and
 // liveness, and destroy a node that begins to fail it. It therefore fails until the node is first ready, and never
 // afterwards. It also passes while the node looks for peers to form or restart a cluster, since DNS may list only
-// healthy nodes, and the peers would never find each other.
+// healthy nodes, and the peers would never find each other. That pass ends if the cluster then has no use for the node.
 func (h *Checker) Admitted() []httpapi.Check {
-	if !h.admitted.Load() {
-		if checks := h.Ready(); failure(checks) != nil && !h.Cluster.SeeksQuorum() {
-			h.refused.Store(true)
+	if h.admitted.Load() {
+		return h.Live()
+	}
 
-			return checks
-		}
-
+	switch checks := h.Ready(); {
+	case failure(checks) == nil:
 		h.admitted.Store(true)
+	case h.Cluster.SeeksQuorum():
+		h.sought.Store(new(time.Now()))
+	case !h.starting():
+		h.sought.Store(nil)
+		h.refused.Store(true)
+
+		return checks
 	}
 
 	return h.Live()
 }
 
-// NeverReady returns an error if [Checker.Admitted] was probed and has always failed. An orchestrator
+// starting reports whether a node that has sought its quorum is still on its way into service.
+func (h *Checker) starting() bool {
+	sought := h.sought.Load()
+	if sought == nil || !h.Cluster.Joined() {
+		return sought != nil && time.Since(*sought) < joinTime
+	}
+
+	return !h.Approval.Dispensable()
+}
+
+// NeverReady returns an error if [Checker.Admitted] was probed and has always failed, or fails again. An orchestrator
 // would take a clean exit of such a node for success, and go on to stop the old release.
 func (h *Checker) NeverReady() error {
-	if h.admitted.Load() || !h.refused.Load() {
+	if h.admitted.Load() || h.sought.Load() != nil || !h.refused.Load() {
 		return nil
 	}
 

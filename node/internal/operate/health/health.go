@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
+	"github.com/segue-cluster/segue/node/internal/release/approval"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 )
 
@@ -27,9 +28,11 @@ type Checker struct {
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
 	Fitness   *durable.Fitness
+	Approval  *approval.Guard
 	Terms     remedy.Terms
 
-	admitted, refused atomic.Bool // whether Admitted has ever passed, and failed
+	admitted, refused atomic.Bool               // whether Admitted has found the node ready, and has failed
+	sought            atomic.Pointer[time.Time] // when Admitted last passed because the node sought its quorum
 }
 
 var _ httpapi.Health = (*Checker)(nil)
@@ -89,7 +92,7 @@ func (h *Checker) ReadyForHandoff() []httpapi.Check {
 }
 
 func (h *Checker) compatible() httpapi.Check {
-	err := cmp.Or(h.Fitness.Missing, h.Readiness.Err()) // "segue wait" takes a failure of this check as final
+	err := cmp.Or(h.Fitness.Missing, h.Approval.Err(), h.Readiness.Err()) // "segue wait" takes a failure of this check as final
 
 	return httpapi.Check{Name: "compatible", Err: err, Pending: errors.As(err, new(readiness.PendingError))}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -45,6 +46,7 @@ type Drainer struct {
 
 	evidence disposal.Evidence
 	left     bool
+	heirs    atomic.Pointer[ownership.Heirs] // nil until the drain lowers its demands
 }
 
 // Left reports whether [Drainer.Drain] has handed everything over and left the cluster.
@@ -129,6 +131,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 	dr.Lifecycle.AwaitsSuccessor.Store(wait > 0)
 
 	watcher.Go(func() { dr.awaitSuccessor(ctx, wait) })
+	watcher.Go(func() { cancel(dr.chooseHeirs(ctx)) })
 	watcher.Go(func() {
 		if dr.DataDir != "" && clock.Pause(ctx, wait) {
 			watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })

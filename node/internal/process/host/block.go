@@ -111,7 +111,7 @@ func (h *Host) Check(a *handoff.Arrival) {
 	h.startBlock(func() {
 		defer h.driver.Checked(a) // deferred, because application code may call runtime.Goexit
 
-		if k := h.kinds[a.Block.Kind]; k != nil {
+		if k := h.kinds[a.Block.Kind]; k != nil && !h.Holding() {
 			k.CheckBlock(a, func(c *handoff.Contents) time.Duration { return packedFor(k, c) }, h.Arrived)
 		}
 	})

@@ -36,6 +36,7 @@ type builtin struct {
 	codec   handoff.Codec // the codec that the body must have
 	access  Access
 	upkeep  bool                    // the turn writes, but changes neither the state nor the timers
+	held    bool                    // the turn may run on a node that only holds the process
 	in      image.Condition         // the conditions in which the turn may run
 	defined func(k *kind.Kind) bool // whether a kind has this turn; nil for all kinds, even unknown ones
 	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran
@@ -69,10 +70,18 @@ const (
 
 // builtins lists the host's own built-in turns. A test compares them with docs/internals/records.md.
 var builtins = []builtin{
-	{name: OutboxMessage, in: Unstaged, run: (*Host).listOutbox},
-	{name: SentMessage, codec: handoff.CodecMsgpack, access: Writes, upkeep: true, in: Unstaged, run: withBody((*Host).removeSent)},
+	{name: OutboxMessage, held: true, in: Unstaged, run: (*Host).listOutbox},
+	{
+		name:   SentMessage,
+		codec:  handoff.CodecMsgpack,
+		access: Writes,
+		upkeep: true,
+		held:   true,
+		in:     Unstaged,
+		run:    withBody((*Host).removeSent),
+	},
 	{name: AttemptMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).attempt)},
-	{name: ListDeadMessage, in: Unstaged, run: (*Host).listDeadLetters},
+	{name: ListDeadMessage, held: true, in: Unstaged, run: (*Host).listDeadLetters},
 	{name: EditDeadMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).editDeadLetters)},
 	{
 		name:   ProbationMessage,
@@ -101,6 +110,7 @@ var builtins = []builtin{
 		timer:  true,
 		access: Writes,
 		upkeep: true,
+		held:   true,
 		in:     Always,
 		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return handoff.Ran{} },
 	},
@@ -108,6 +118,7 @@ var builtins = []builtin{
 		name:   handoff.RollbackTimer,
 		timer:  true,
 		access: Writes,
+		held:   true,
 		in:     Always,
 		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return noop() },
 	},

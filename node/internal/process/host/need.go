@@ -37,13 +37,13 @@ func (p *process) need(b *builtin, e *handoff.Effect) Need {
 	return NeedBuiltin
 }
 
-// admitTurn returns the error of [Hooks].AdmitTurn for a turn. It schedules a refused timer to fire again.
+// admitTurn returns why a turn may not run now. It schedules a refused timer to fire again.
 func (h *Host) admitTurn(p *process, b *builtin, e *handoff.Effect) (done func(), err error) {
-	if h.AdmitTurn == nil || p.kind == nil {
-		return done, nil
+	err = h.admitHeld(p, b)
+	if err == nil && h.AdmitTurn != nil && p.kind != nil {
+		done, err = h.AdmitTurn(Process{Entry: (*Entry)(p), Effect: e, h: h}, p.need(b, e))
 	}
 
-	done, err = h.AdmitTurn(Process{Entry: (*Entry)(p), Effect: e, h: h}, p.need(b, e))
 	if err != nil && e.Request.Body.Name == "" {
 		h.schedule(p, nil, e.Timer, h.now()+int64(refusedTimerDelay))
 	}

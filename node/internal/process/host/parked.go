@@ -42,7 +42,7 @@ func (h *Host) unreadable(p *process) bool {
 // noteParked adds a process to h.parked if its state is still undecoded after an attempt to load it.
 func (h *Host) noteParked(p *process) {
 	r := p.Undecoded()
-	if r == nil {
+	if r == nil || h.Holding() {
 		return
 	}
 

@@ -61,6 +61,10 @@ func (h *Host) load(p *process) error {
 		return err
 	}
 
+	if h.Holding() && p.Is(image.Parked) {
+		return cmp.Or(p.Park(), errHeld)
+	}
+
 	packed := image.Packed(p.Undecoded())
 	err := p.Load()
 

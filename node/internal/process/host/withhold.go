@@ -1,6 +1,8 @@
 package host
 
 import (
+	"errors"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -8,19 +10,44 @@ import (
 
 // Withhold sets the withholding for a cause, or ends it if w is nil. Timers that came due during the previous one fire.
 func (h *Host) Withhold(cause kind.Cause, w *kind.Withholding) {
-	if h.withheld[cause].Swap(w) == nil {
-		return
+	before := h.withheld[cause].Swap(w)
+	if before != nil && (w == nil || cause != kind.Unapproved) {
+		h.work.group.Go(func() { h.resume(cause) })
 	}
+}
 
+// resume arms the timers of all processes, and has those decoded that the node has only held.
+func (h *Host) resume(cause kind.Cause) {
 	for shard := range h.procs {
 		h.driver.Inspect(segue.ShardID(shard), func(r *handoff.Replica) {
 			for p := range h.procs[shard].Values() {
-				if r.Runs(p.Addr) {
-					h.armAll(p)
+				if !r.Runs(p.Addr) {
+					continue
+				}
+
+				h.armAll(p)
+
+				if cause == kind.Unapproved {
+					h.schedule(p, nil, arrivalTimer, h.now())
 				}
 			}
 		})
 	}
+}
+
+// Holding reports whether the node only holds its processes.
+func (h *Host) Holding() bool { return h.withheld[kind.Unapproved].Load() != nil }
+
+var errHeld = errors.New("the release of this node is not approved, and does not decode state")
+
+// admitHeld returns why a turn may not run while the node only holds its processes. The turns that it admits pass on messages and
+// records, and run no code of the service.
+func (h *Host) admitHeld(p *process, b *builtin) error {
+	if !h.Holding() || (b != nil && b.held) {
+		return nil
+	}
+
+	return h.withheld.Why(p.Addr.Kind)
 }
 
 // AnswersWrongly reports whether a kind is withheld for its wrong answers.

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/parking"
 )
 
@@ -150,8 +152,9 @@ func (s *Service) readers(ctx context.Context, t *ownership.Table) []reader {
 	var list []reader
 
 	self, profiles := t.Members[s.Cluster.ID()], s.Cluster.Restricted()
+	record := rights.Read(t)
 	available := func(m *ownership.Member) bool {
-		return m.Node != self.Node && !m.Suspended && !profiles[m.Node].Restricted() && !leftBehind(t, m)
+		return m.Node != self.Node && !m.Suspended && !profiles[m.Node].Restricted() && record.Of(m).Standing == admin.Approved
 	}
 
 	for _, id := range placement.Eligible(t, available) {
@@ -203,19 +206,6 @@ func (s *Service) confirmed(ctx context.Context, list []reader) []reader {
 
 		return !ok || time.Since(since) < probation
 	})
-}
-
-// leftBehind reports whether the latest rollout or its rollback has taken the shards from a member. Sending some back would reverse
-// that. A node that has joined since is a new deployment.
-func leftBehind(t *ownership.Table, m *ownership.Member) bool {
-	if len(t.Rollouts) == 0 {
-		return false
-	}
-
-	ro := &t.Rollouts[len(t.Rollouts)-1]
-	left := (ro.Phase == ownership.Completed && m.Release == ro.From) || (ro.Phase == ownership.RolledBack && m.Release == ro.To)
-
-	return left && uint64(m.Inc) <= ro.Since
 }
 
 // staleMarks returns the commands that clear the Unread flag of the quarantined processes that this node has

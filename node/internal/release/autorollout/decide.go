@@ -7,13 +7,16 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
+	"github.com/segue-cluster/segue/node/internal/release/approval"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 )
 
@@ -25,9 +28,6 @@ type View struct {
 	Judgement rollout.Judgement
 	// Judged is set if the gates of the active rollout have judged an entry point, and Visited if clients use the old release's routes.
 	Judged, Visited bool
-	// Stored is the other release that last served the stored state, if none of its nodes was running when this
-	// node started. Otherwise it is empty.
-	Stored string
 	// Settled is the latest rollout that had ended when the node joined, 0 for none.
 	Settled segue.Revision
 	// MissingVoter names a voter that has not answered since the node joined, if there is one.
@@ -35,7 +35,12 @@ type View struct {
 	// InPhase is how long the node has seen the current phase and stage of the active rollout,
 	// and Observed how much of the rollout the Judgement covers.
 	InPhase, Observed time.Duration
+	// Unchanged is how long the node has seen the same source release, either running or not.
+	Unchanged time.Duration
 }
+
+// patience is how long a release waits for the approved one to answer. It then goes on trial without the comparison.
+const patience = 2 * time.Minute
 
 // An Action is what a node should do next.
 type Action uint8
@@ -73,18 +78,19 @@ func Decide(v *View) Decision {
 }
 
 func (v *View) decide() Decision {
-	t := v.Table
-	release := t.Members[v.Self].Release
+	t, self := v.Table, v.Table.Members[v.Self]
+	record := rights.Read(t)
+	own := record.Of(&self)
 	active, busy := t.Active()
 
 	switch {
-	case busy && rollout.Target(active) == release:
-		return v.follow(active)
-	case v.cold(release):
-		return v.replaceStored(release)
-	case v.failingOver(release):
-		return hold(Wait, "waiting for the shards of a crashed node of release %s to fail over", release)
-	case !contested(t, release) && !rejected(t, release):
+	case busy && rollout.Target(active) == self.Release && own.Ready:
+		return Decision{Action: v.follow(active, record).Action}
+	case busy && rollout.Target(active) == self.Release:
+		return v.follow(active, record)
+	case v.failingOver(self.Release):
+		return hold(Wait, "waiting for the shards of a crashed node of release %s to fail over", self.Release)
+	case own.Ready:
 		// After an undo, stay unready while a hook is due. Otherwise the orchestrator could stop the last node of
 		// the undone release before that node has run its after_rollback hook.
 		if last := lastEffective(t); last != nil && last.Undoes != 0 && last.Revision > v.Settled {
@@ -92,26 +98,16 @@ func (v *View) decide() Decision {
 		}
 
 		return Decision{}
-	case busy && active.From == release, lingers(t, release):
-		return Decision{}
+	case own.Standing == admin.Rejected:
+		return reject("%s", approval.Explain(t, &own.Verdict))
 	}
 
-	attempt, finalized := lastAttempt(t, release), finalizedSince(t, release)
-
-	switch {
-	case attempt != nil && failed(t, attempt):
-		return rejectFailed(attempt)
-	case v.inService(release):
-		return Decision{}
-	case finalized != nil:
+	if finalized := finalizedSince(t, self.Release); finalized != nil {
 		return reject("hook after_finalize of rollout %d may have removed what release %s needs; "+
-			"stop this node, or return to the release with: %s",
-			finalized.Revision, release, wayBack(t, release))
-	case attempt == nil && continues(t, release):
-		return readmit(t, release)
+			"stop this node, or return to the release with: %s", finalized.Revision, self.Release, wayBack(t, self.Release))
 	}
 
-	return v.begin(release, attempt)
+	return v.begin(record, &own.Verdict)
 }
 
 // failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to its
@@ -125,76 +121,6 @@ func (v *View) failingOver(release string) bool {
 	})
 }
 
-// readmit decides whether a restarted node may become ready although its release is not in service. If the release has lost
-// its shards to its predecessor, readiness would make the orchestrator stop the nodes that saved the state.
-func readmit(t *ownership.Table, release string) Decision {
-	last := lastEffective(t)
-	if last == nil || last.To != release || last.Phase != ownership.Completed || last.Undoes != 0 {
-		return Decision{}
-	}
-
-	if placement.FailedOver(t, last) == 0 || !rollout.CanFallBack(t, last) {
-		return Decision{}
-	}
-
-	return reject("release %s crashed after rollout %d, and its shards failed over to release %s; "+
-		"deploy another release, or retry with: %s",
-		release, last.Revision, last.From, wayBack(t, release))
-}
-
-// cold reports whether a release replaces v.Stored while no other release serves. No shard has to move then, but a
-// rollout must still run the hooks.
-func (v *View) cold(release string) bool {
-	_, busy := v.Table.Active()
-
-	return v.Stored != "" && !busy && !contested(v.Table, release)
-}
-
-// replaceStored decides for a release that was deployed while the service was scaled to zero.
-func (v *View) replaceStored(release string) Decision {
-	t := v.Table
-	attempt := lastAttempt(t, release)
-	finalized := finalizedSince(t, release)
-	last := lastEffective(t)
-
-	switch {
-	case attempt != nil && failed(t, attempt):
-		return rejectFailed(attempt)
-	case last != nil && last.To == release:
-		return Decision{}
-	case finalized != nil:
-		return reject("hook after_finalize of rollout %d may have removed what release %s needs; "+
-			"stop this node, or override with: segue allow-release %s",
-			finalized.Revision, release, release)
-	}
-
-	return v.begin(release, attempt)
-}
-
-func rejectFailed(ro *ownership.Rollout) Decision {
-	return reject("rollout %d to release %s is %s: %s; %s", ro.Revision, rollout.Target(ro), ro.Phase, rollout.Outcome(ro), remedy(ro))
-}
-
-// inService reports whether the release has completed its rollout, or owns shards on another node that is ready.
-// Shards on an unready node prove nothing: a drain may have moved them there just as the node joined.
-func (v *View) inService(release string) bool {
-	t := v.Table
-
-	if last := lastEffective(t); last != nil && last.To == release &&
-		last.Phase == ownership.Completed && rollout.ShareOf(t, release).At > 0 {
-		return true
-	}
-
-	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-		return s.Owner != v.Self && t.Live(s.Owner, s.OwnerInc) && t.Members[s.Owner].Release == release && !t.Profiles[s.Owner].Unchecked
-	})
-}
-
-func remedy(ro *ownership.Rollout) string {
-	return fmt.Sprintf("deploy another release, retry with: segue rollout retry %d, or override with: segue allow-release %s",
-		ro.Revision, rollout.Target(ro))
-}
-
 // wayBack returns the command by which an operator returns to a replaced release.
 func wayBack(t *ownership.Table, release string) string {
 	if last := lastEffective(t); last != nil && last.From == release {
@@ -204,24 +130,31 @@ func wayBack(t *ownership.Table, release string) string {
 	return "segue rollout start --to " + release
 }
 
-// begin decides for a release that needs a rollout, perhaps after an interrupted attempt.
-func (v *View) begin(release string, attempt *ownership.Rollout) Decision {
+// begin decides for an unjudged release, whose last rollout may have been interrupted.
+func (v *View) begin(record *rights.Record, verdict *notes.Verdict) Decision {
 	t, self := v.Table, v.Table.Members[v.Self]
+	release, source := self.Release, record.Source(self.Release)
 	active, busy := t.Active()
+	attempt, interrupted := t.Rollout(verdict.Rollout)
 	last := lastEffective(t)
+	unserved, _ := record.Unserved()
 
 	switch {
-	case busy && attempt == nil && firstJoin(t, release) > firstJoin(t, active.To):
+	case busy && !interrupted && firstJoin(t, release) > firstJoin(t, active.To):
 		return hold(Supersede, "waiting for the end of rollout %d to release %s, which this release supersedes",
 			active.Revision, rollout.Target(active))
 	case busy:
 		return hold(Wait, "waiting for the end of rollout %d to release %s; to end it now: segue rollout abort %d",
 			active.Revision, rollout.Target(active), active.Revision)
-	case attempt != nil && !v.redeployed(attempt):
-		return reject("rollout %d to release %s was interrupted: %s; %s", attempt.Revision, release, attempt.Message, remedy(attempt))
-	case attempt == nil && last != nil && last.To != release && uint64(self.Inc) < last.Since && self.Inc < firstJoin(t, last.To):
+	case interrupted && !v.redeployed(attempt):
+		return reject("%s", approval.Explain(t, verdict))
+	case !interrupted && last != nil && last.To != release && uint64(self.Inc) < last.Since && self.Inc < firstJoin(t, last.To):
 		return reject("release %s was deployed after this node joined; stop this node, or restart it to roll out release %s",
 			last.To, release)
+	case unserved > 0 && hosts(t, source) > 0 && v.Unchanged < patience:
+		return hold(Wait, "waiting for the state to return to release %s", source)
+	case !running(t, source) && v.awaits(record, source) != "":
+		return hold(Wait, "%s", v.awaits(record, source))
 	}
 
 	// Any node of the release could start the rollout, but the rehearsal before it is expensive, so leave both to
@@ -233,6 +166,22 @@ func (v *View) begin(release string, attempt *ownership.Rollout) Decision {
 	}
 
 	return hold(Start, "preparing the rollout of release %s", release)
+}
+
+// awaits returns why the release still waits for a source release that has no running node, or "".
+func (v *View) awaits(record *rights.Record, source string) string {
+	override := approval.Override(v.Table.Members[v.Self].Release)
+
+	switch {
+	case !expected(v.Table, record, source):
+		return ""
+	case v.Policy.RequireData:
+		return fmt.Sprintf("release %s is not running, and --rollout-require-data needs it; start it, or continue with: %s", source, override)
+	case v.Unchanged < patience:
+		return fmt.Sprintf("waiting up to %v for release %s to return; to continue at once: %s", patience, source, override)
+	}
+
+	return ""
 }
 
 func withProgress(reason, progress string) string {
@@ -256,7 +205,7 @@ func (v *View) redeployed(attempt *ownership.Rollout) bool {
 }
 
 // follow decides for a node of the active rollout's target.
-func (v *View) follow(ro *ownership.Rollout) Decision {
+func (v *View) follow(ro *ownership.Rollout, record *rights.Record) Decision {
 	t := v.Table
 	auto, automatic := rollout.AutomaticOf(ro)
 	order := notes.OrderOf(t, ro)
@@ -264,24 +213,19 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	auto.StageTime = order.Wait(ro.Stage, auto.StageTime)
 
 	switch {
-	case hosts(t, ro.From) == 0 && !contested(t, rollout.Target(ro)) && (v.Stored == "" || !rollout.Rejected(ro)):
-		// There is nothing to compare with or to go back to, and the service needs ready nodes.
-		if automatic && ro.Phase == ownership.Gating {
-			return Decision{Action: NextStage}
-		}
-
-		return Decision{}
 	case ro.Back() || rollout.Rejected(ro):
 		return hold(Wait, "rollout %d is rolling back: %s", ro.Revision, rollout.Outcome(ro))
+	case !running(t, ro.From) && !automatic:
+		return Decision{}
+	case !running(t, ro.From):
+		return v.alone(ro, record, time.Duration(auto.StageTime)*time.Millisecond)
 	case !automatic && ro.Phase == ownership.Baking:
 		return Decision{} // the operator decides when to stop the old nodes
 	case !automatic || ro.Phase != ownership.Gating:
 		return hold(Wait, "%s", stage)
 	}
 
-	// If release ro.From has no hosts, there is nothing to roll back to. Shards that a third release still owns
-	// then move without waiting for the stage to pass.
-	if ok, why := v.passed(ro, auto); !ok && hosts(t, ro.From) > 0 {
+	if ok, why := v.passed(ro, auto); !ok {
 		if v.lacksData(ro) && v.InPhase.Milliseconds() >= auto.StageTime {
 			why = fmt.Sprint("the gates have judged no handler or route; send traffic, or continue with: segue rollout resume ",
 				ro.Revision)
@@ -301,6 +245,26 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	}
 
 	return hold(NextStage, "%s", stage)
+}
+
+// alone decides for the target of an automatic rollout whose source has no running node. With nothing to compare, the release must
+// only survive its first stage.
+func (v *View) alone(ro *ownership.Rollout, record *rights.Record, stageTime time.Duration) Decision {
+	why := v.awaits(record, ro.From)
+
+	switch {
+	case ro.Undoes != 0:
+	case why != "":
+		return hold(Wait, "rollout %d: %s", ro.Revision, why)
+	case ro.Stage == 0 && v.InPhase < stageTime:
+		return hold(Wait, "rollout %d: release %s is not running; observing this release alone for %v", ro.Revision, ro.From, stageTime)
+	}
+
+	if ro.Phase == ownership.Gating {
+		return Decision{Action: NextStage}
+	}
+
+	return Decision{}
 }
 
 // demand returns the [capacity] that a stage needs. A new node may get twice its share of the clients, so that all of them can

@@ -1,12 +1,14 @@
 package autorollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,10 +18,13 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
+	"github.com/segue-cluster/segue/node/internal/release/approval"
 )
 
 const (
@@ -50,16 +55,16 @@ type Driver struct {
 	Judged    func(segue.Revision) bool  // returns [View].Judged
 	Visited   func(segue.Revision) bool  // returns [View].Visited
 	Observed  func() time.Duration       // returns [View].Observed
-	Stored    func() string              // returns [View].Stored; optional
 	Explain   func(reason string) string // adds to a reason anything that keeps shards from moving
 	Log       *slog.Logger
 
-	rehearsed string // the ID of the request whose rehearsal has passed; owned by Run
+	rehearsal rehearsal // owned by Run
 
 	mu       sync.Mutex // guards the fields below
 	joined   bool
 	settled  segue.Revision
-	phase    stopwatch
+	phase    stopwatch[phaseID]
+	source   stopwatch[sourceID]
 	progress string // status of the attempt to start a rollout
 	missing  string // [View].MissingVoter
 }
@@ -71,13 +76,27 @@ type phaseID struct {
 	updated  int64
 }
 
-// A stopwatch measures how long the phase has stayed the same.
-type stopwatch struct {
-	value phaseID
+type sourceID struct {
+	release string
+	running bool
+}
+
+// A rehearsal is the outcome of the attempts to rehearse one request.
+type rehearsal struct {
+	request  string
+	passed   bool
+	unseen   string    // what it did not compare
+	skipped  bool      // it passed only because the source release did not answer
+	troubled time.Time // when its first attempt without a verdict ended
+}
+
+// A stopwatch measures how long a value has stayed the same.
+type stopwatch[V comparable] struct {
+	value V
 	since time.Time
 }
 
-func (s *stopwatch) observe(value phaseID) time.Duration {
+func (s *stopwatch[V]) observe(value V) time.Duration {
 	if s.since.IsZero() || value != s.value {
 		s.value, s.since = value, time.Now()
 	}
@@ -116,9 +135,9 @@ func (d *Driver) view(f func(*ownership.Table)) {
 }
 
 func (d *Driver) decideOn(t *ownership.Table) Decision {
-	var phase phaseID
+	phase, source := phaseID{}, rights.Read(t).Source(d.Release)
 	if ro, ok := t.Active(); ok {
-		phase = phaseID{ro.Revision, ro.Phase, ro.Stage, ro.Updated}
+		phase, source = phaseID{ro.Revision, ro.Phase, ro.Stage, ro.Updated}, ro.From
 	}
 
 	d.mu.Lock()
@@ -132,24 +151,17 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 	}
 
 	return Decide(&View{
-		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled, Stored: d.stored(),
-		InPhase: d.phase.observe(phase), Observed: d.Observed(), MissingVoter: d.missing,
+		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled,
+		Unchanged: d.source.observe(sourceID{source, running(t, source)}),
+		InPhase:   d.phase.observe(phase), Observed: d.Observed(), MissingVoter: d.missing,
 		Judged: d.Judged(phase.revision), Visited: d.Visited(phase.revision),
 	})
 }
 
-func (d *Driver) stored() string {
-	if d.Stored == nil {
-		return ""
-	}
-
-	return d.Stored()
-}
-
 // request returns the rollout that the node would start.
 func (d *Driver) request(t *ownership.Table) rollout.Request {
-	if v := (View{Table: t, Stored: d.stored()}); v.cold(d.Release) {
-		return coldRequest(t, d.Release, v.Stored)
+	if source := rights.Read(t).Source(d.Release); source != "" && !running(t, source) {
+		return aloneRequest(t, d.Release, source, d.Policy)
 	}
 
 	return Request(t, d.Release, d.Policy)
@@ -233,19 +245,20 @@ func (d *Driver) start(ctx context.Context) error {
 
 	d.view(func(t *ownership.Table) { req, next = d.request(t), t.NextRevision() })
 
-	// From is set only if no old node is running. There is no rehearsal then: package coldstart has checked a
-	// sample of the stored processes instead.
+	// From is set only if no old node is running. There is no rehearsal then: the readiness check has decoded a
+	// sample of the processes instead.
 	from := req.From
 
-	if req.Undoes == 0 && from == "" && d.rehearsed != req.ID {
+	if d.rehearsal.request != req.ID {
+		d.rehearsal = rehearsal{request: req.ID}
+	}
+
+	if req.Undoes == 0 && from == "" && !d.rehearsal.passed {
 		var err error
+
 		failure, err = d.rehearse(ctx, req)
 		if err != nil {
 			return err
-		}
-
-		if failure == "" {
-			d.rehearsed = req.ID
 		}
 	}
 
@@ -260,29 +273,52 @@ func (d *Driver) start(ctx context.Context) error {
 		return nil
 	}
 
+	if d.rehearsal.unseen != "" {
+		req.Reason = wire.Clip(req.Reason+approval.NotCompared+d.rehearsal.unseen, ownership.MaxTextLen)
+	}
+
+	if d.rehearsal.skipped {
+		req.Gates = slices.DeleteFunc(slices.Clone(req.Gates), func(text string) bool { return text == admin.GateAnswers })
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
 
 	return d.Backend.StartAutomatic(ctx, req, failure)
 }
 
-// rehearse returns why the release failed its rehearsal, "" if it passed.
+// rehearse returns why the release failed its rehearsal, "" if it passed. If the rehearsal stays incomplete, the release passes after
+// [patience]: the fix for a release that hangs or crashes must get through.
 func (d *Driver) rehearse(ctx context.Context, req rollout.Request) (failure string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, admin.MaxRehearsal)
+	limited, cancel := context.WithTimeout(ctx, admin.MaxRehearsal)
 	defer cancel()
 
-	r, err := d.Backend.RehearseRollout(ctx, req, func(r admin.Rehearsal) {
-		d.setProgress(rehearsalProgress(&r))
-	})
+	r, err := d.Backend.RehearseRollout(limited, req, func(r admin.Rehearsal) { d.setProgress(rehearsalProgress(&r)) })
 
 	switch {
-	case err != nil:
-		return "", fmt.Errorf("rehearsal: %w", err)
 	case r.Result == admin.RehearsalFailed:
 		return rehearsalFailure(&r), nil
+	case err != nil:
+		err = fmt.Errorf("rehearsal: %w", err)
 	case len(r.Unfinished) > 0:
-		return "", errors.New("rehearsal is incomplete: " + r.Unfinished[0])
+		err = errors.New("rehearsal is incomplete: " + r.Unfinished[0])
+	default:
+		d.rehearsal.passed, d.rehearsal.unseen = true, strings.Join(r.Unseen, "; ")
+
+		return "", nil
 	}
+
+	d.rehearsal.troubled = cmp.Or(d.rehearsal.troubled, time.Now())
+
+	switch {
+	case d.Policy.RequireData:
+		return "", fmt.Errorf("%w; to continue without it: %s", err, approval.Override(d.Release))
+	case time.Since(d.rehearsal.troubled) < patience, errors.Is(err, segue.ErrRefused), ctx.Err() != nil:
+		return "", err
+	}
+
+	d.rehearsal.passed, d.rehearsal.skipped = true, true
+	d.rehearsal.unseen = scrub.Text(err.Error())
 
 	return "", nil
 }

@@ -6,47 +6,38 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 )
-
-// A release fails once all its nodes have been stopped during this many rollouts in a row,
-// for example by a failing liveness probe.
-const maxWithdrawals = 3
 
 // hosts counts the nodes of a release that can receive shards.
 func hosts(t *ownership.Table, release string) int {
 	return len(placement.Eligible(t, placement.OfRelease(release)))
 }
 
-// contested reports whether another release owns shards and has a node that is not leaving.
-func contested(t *ownership.Table, release string) bool {
-	checked := map[string]bool{release: true}
-
-	for i := range t.Shards {
-		// A dead owner counts too, because another node of its release may take over the shard.
-		if owner, ok := t.Members[t.Shards[i].Owner]; ok && !checked[owner.Release] {
-			checked[owner.Release] = true
-			if hosts(t, owner.Release) > 0 {
-				return true
-			}
+// running reports whether a release has a host, even one that is stopping.
+func running(t *ownership.Table, release string) bool {
+	for _, m := range t.Members {
+		if m.Release == release && m.Hosting && !m.Fenced {
+			return true
 		}
 	}
 
 	return false
 }
 
-// rejected reports whether a release has failed its rollout and owns no shards. Such a release must stay unready
-// even if no other is running: after a restart of all nodes, it may be up before the release that owns the shards.
-func rejected(t *ownership.Table, release string) bool {
-	attempt := lastAttempt(t, release)
-
-	return attempt != nil && failed(t, attempt) && rollout.ShareOf(t, release).At == 0
+// expected reports whether a release that is not running has ended without a planned stop, and so may return.
+func expected(t *ownership.Table, record *rights.Record, release string) bool {
+	return record.Deployed(release) || slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return t.Members[s.Owner].Release == release
+	})
 }
 
 // firstJoin returns the incarnation of a release's oldest running host, and the highest
@@ -90,23 +81,6 @@ func undoable(t *ownership.Table, release string) *ownership.Rollout {
 	return nil
 }
 
-// lingers reports whether the last effective rollout replaced a release that still has members from before that
-// rollout. A node of the release that joins in this period counts as a restart, and must not undo the rollout.
-func lingers(t *ownership.Table, release string) bool {
-	last := lastEffective(t)
-	if last == nil || last.From != release {
-		return false
-	}
-
-	for _, m := range t.Members {
-		if m.Release == release && m.Hosting && uint64(m.Inc) < last.Since && !m.Draining && (!m.Fenced || last.Undoes == 0) {
-			return true
-		}
-	}
-
-	return false
-}
-
 // finalizedSince returns the latest rollout whose after_finalize hook has begun since a release's version was last
 // replaced, or nil. That hook may remove things that the version needs, such as a database column.
 func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
@@ -134,58 +108,9 @@ func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 	return nil
 }
 
-// lastAttempt returns the latest rollout to a release unless it has completed. It may still be active. The result is
-// nil if the release has been in service since, or if an operator has asked for a retry.
-func lastAttempt(t *ownership.Table, release string) *ownership.Rollout {
-	for i := range slices.Backward(t.Rollouts) {
-		switch ro := &t.Rollouts[i]; {
-		case ro.From == release:
-			return nil
-		case rollout.Target(ro) != release:
-		case ro.Phase == ownership.Completed || retried(t, ro.Revision):
-			return nil
-		default:
-			return ro
-		}
-	}
-
-	return nil
-}
-
-// retried reports whether an operator has asked for another attempt after a rollout.
-func retried(t *ownership.Table, revision segue.Revision) bool {
-	return notes.Retry.Of(revision).Read(t).Found
-}
-
-// failed reports whether an unsuccessful rollout counts as a failure of its release. It does not if another
-// release superseded it, or if the release's nodes were stopped, up to the limit of maxWithdrawals.
-func failed(t *ownership.Table, attempt *ownership.Rollout) bool {
-	if superseded(attempt) {
-		return false
-	}
-
-	withdrawals := 0
-
-	for i := range slices.Backward(t.Rollouts) {
-		if ro := &t.Rollouts[i]; ro.Revision <= attempt.Revision {
-			if ro.To != attempt.To || !rollout.Withdrawn(ro) {
-				break
-			}
-
-			withdrawals++
-		}
-	}
-
-	return withdrawals == 0 || withdrawals >= maxWithdrawals
-}
-
-func superseded(ro *ownership.Rollout) bool {
-	return ro.Phase == ownership.RolledBack && ro.Aborted && wiretext.IsSuperseded(ro.Message)
-}
-
 // successorWaits reports whether the release that superseded a rollout has yet to start its own.
 func successorWaits(t *ownership.Table, ro *ownership.Rollout) bool {
-	return superseded(ro) && ro.Revision+1 == t.NextRevision() && hosts(t, wiretext.Successor(ro.Message)) > 0
+	return wiretext.IsSuperseded(ro.Message) && ro.Revision+1 == t.NextRevision() && hosts(t, wiretext.Successor(ro.Message)) > 0
 }
 
 // CheckRetry returns nil if the target of a failed rollout may try again. Errors match
@@ -196,21 +121,33 @@ func CheckRetry(t *ownership.Table, revision segue.Revision) error {
 		return fmt.Errorf("rollout %d does not exist: %w", revision, segue.ErrNotFound)
 	}
 
-	release := rollout.Target(ro)
-	_, automatic := rollout.AutomaticOf(ro)
-
-	for id, p := range t.Profiles {
-		automatic = automatic || (p.Rejected != "" && t.Members[id].Release == release)
+	if notes.Retry.Of(revision).Read(t).Found {
+		return nil
 	}
 
+	verdicts := rights.Read(t).Verdicts
+	release := rollout.Target(ro)
+	i := slices.IndexFunc(verdicts, func(v notes.Verdict) bool {
+		return v.Rollout == revision && (v.Standing == admin.Rejected || v.Standing == admin.Unjudged)
+	})
+
 	switch {
-	case !ro.Phase.Ended() || ro.Phase == ownership.Completed:
+	case i < 0 && (!ro.Phase.Ended() || ro.Phase == ownership.Completed):
 		return fmt.Errorf("rollout %d is %s and has no failed hook that can run again: %w", revision, ro.Phase, segue.ErrRefused)
-	case !automatic:
+	case i < 0:
+		return fmt.Errorf("rollout %d is not the latest of release %s; see segue rollout list: %w", revision, release, segue.ErrRefused)
+	}
+
+	release = verdicts[i].Release
+	_, automatic := rollout.AutomaticOf(ro)
+
+	for id, m := range t.Members {
+		automatic = automatic || (m.Release == release && (rights.Automatic(t, &m) || t.Profiles[id].Rejected != ""))
+	}
+
+	if !automatic {
 		return fmt.Errorf("rollout %d was started by hand; start another with: segue rollout start --to %s: %w",
 			revision, release, segue.ErrRefused)
-	case !retried(t, revision) && lastAttempt(t, release) != ro:
-		return fmt.Errorf("rollout %d is not the latest of release %s; see segue rollout list: %w", revision, release, segue.ErrRefused)
 	}
 
 	return nil

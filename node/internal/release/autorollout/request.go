@@ -4,9 +4,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/shard/rights"
+	"github.com/segue-cluster/segue/node/internal/release/approval"
 )
 
 // Actor is the name that is recorded as the initiator of automatic rollouts.
@@ -73,18 +76,25 @@ func countReplicas(t *ownership.Table, release string) int {
 	return largest
 }
 
-// coldRequest returns the rollout of a release that starts on the stored state of another release, which has no
-// running nodes. Without old nodes to compare with or to roll back to, the rollout serves only to run the hooks
-// and to record the deployment.
-func coldRequest(t *ownership.Table, release, stored string) rollout.Request {
+// aloneRequest returns the rollout of a release whose source has no running node. After a planned stop it serves only to run the hooks
+// and to record the deployment. Otherwise the release must survive a stage.
+func aloneRequest(t *ownership.Table, release, source string, p Policy) rollout.Request {
 	r := Request(t, release, Policy{Stages: []uint8{100}})
-	r.From = stored
 	r.Stages = []uint8{100}
 	r.Reason = "release " + release + " started on stored state"
 
-	if last := lastEffective(t); last != nil && last.From == release && last.To == stored && last.Undoes == 0 {
+	switch last := lastEffective(t); {
+	case last != nil && last.From == release && last.To == source && last.Undoes == 0:
 		r.Undoes = last.Revision
+	case expected(t, rights.Read(t), source):
+		p.Gates = slices.DeleteFunc(slices.Clone(p.Gates), func(text string) bool { return text == admin.GateAnswers })
+		p.Stages, p.Bake = []uint8{99, 100}, 0
+		r = Request(t, release, p)
+		r.Stages = p.Stages
+		r.Reason += approval.NotCompared + "release " + source + " did not answer"
 	}
+
+	r.From = source
 
 	return r
 }

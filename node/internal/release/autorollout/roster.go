@@ -65,19 +65,6 @@ func Roster(t *ownership.Table, self segue.NodeID, ready bool) []string {
 	return names
 }
 
-// continues reports whether the roster shows that a release is still deployed, so that a joining node of it is a
-// restart or a replacement, and needs no rollout. Dead members count only for the release in service and its
-// predecessor. Otherwise the entry of a node that crashed long ago would let a new deployment of its release skip
-// the gates.
-func continues(t *ownership.Table, release string) bool {
-	members, last := remaining(t), lastEffective(t)
-	recent := last == nil || last.To == release || (last.From == release && last.Undoes == 0)
-
-	return slices.ContainsFunc(notes.Roster.Read(t).Value, func(name string) bool {
-		return members[name].Release == release && (recent || !members[name].Fenced)
-	})
-}
-
 // keepRoster updates the roster until ctx is done, also while the node drains.
 func (d *Driver) keepRoster(ctx context.Context) {
 	for ctx.Err() == nil {

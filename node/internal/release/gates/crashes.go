@@ -20,6 +20,7 @@ type crashLog struct {
 type crash struct {
 	index   uint64
 	release string
+	node    string
 }
 
 func newCrashLog() *crashLog { return &crashLog{draining: map[string]bool{}} }
@@ -47,7 +48,7 @@ func (l *crashLog) apply(e *history.Event) {
 	}
 
 	if name, err := segue.ParseNodeName(e.Node); err == nil {
-		l.crashes = append(l.crashes, crash{e.Index, name.Release})
+		l.crashes = append(l.crashes, crash{e.Index, name.Release, e.Node})
 		l.crashes = l.crashes[max(len(l.crashes)-maxCrashes, 0):]
 	}
 }
@@ -72,4 +73,17 @@ func (l *crashLog) count(release string, since uint64) int {
 	}
 
 	return n
+}
+
+// nodes returns how many nodes of a release have crashed after a Raft index.
+func (l *crashLog) nodes(release string, since uint64) int {
+	names := map[string]bool{}
+
+	for _, c := range l.crashes {
+		if c.index > since && c.release == release {
+			names[c.node] = true
+		}
+	}
+
+	return len(names)
 }

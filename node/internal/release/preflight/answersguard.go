@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
@@ -71,7 +72,7 @@ func (g *AnswersGuard) Run(ctx context.Context) {
 
 func (g *AnswersGuard) rejectionIn(t *ownership.Table) answers.Rejection {
 	r := answers.RejectionOf(t, g.Release)
-	if r.Revision == 0 || g.Readiness.Allowed(g.Release) || (r.Unlisted && g.passed.Load()) {
+	if r.Revision == 0 || rights.Read(t).Recorded(g.Release).Allowed || (r.Unlisted && g.passed.Load()) {
 		return answers.Rejection{}
 	}
 
@@ -101,7 +102,7 @@ func (g *AnswersGuard) enforce(ctx context.Context, r answers.Rejection) {
 		g.rejection.Store(&why)
 		g.Host.Withhold(kind.WrongAnswers, &kind.Withholding{Kinds: r.Kinds, Why: fmt.Errorf("%s: %w", why, segue.ErrRetry)})
 
-		// Poll, because an operator's "segue allow-release" ends a rejection without changing the table.
+		// Poll, because a passed check ends a rejection without changing the table.
 		for r.Revision == was.Revision && r.Unlisted == was.Unlisted {
 			if !clock.Pause(ctx, guardEvery) {
 				return
@@ -140,14 +141,14 @@ func (g *AnswersGuard) Review() (hold readiness.Hold) {
 	return hold
 }
 
-// awaitsComparison reports whether a release must pass the gate first, because it owns no shards and another
-// release does. The source of the latest rollout is exempt, and so is its target unless it was rolled back.
+// awaitsComparison reports whether a release must pass the gate first, because it has never been approved, is not on trial, and
+// another release serves.
 func awaitsComparison(t *ownership.Table, release string) bool {
-	if n := len(t.Rollouts); n > 0 {
-		last := &t.Rollouts[n-1]
-		if last.From == release || (last.To == release && last.Phase != ownership.RolledBack) {
-			return false
-		}
+	ro, active := t.Active()
+	standing := rights.Read(t).Recorded(release).Standing
+
+	if standing == admin.Approved || standing == admin.Superseded || (active && (ro.To == release || ro.From == release)) {
+		return false
 	}
 
 	staying := placement.Eligible(t, func(m *ownership.Member) bool { return m.Release != release })

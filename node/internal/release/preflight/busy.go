@@ -17,7 +17,7 @@ import (
 const (
 	walkWait = 20 * time.Millisecond // for a process in the walk
 	copyWait = time.Second           // for a single process whose size or cost is measured
-	busyWait = 5 * time.Second       // for a postponed process, which is skipped if it is still busy
+	busyWait = 5 * time.Second       // for a postponed process, which is postponed again if it is still busy
 
 	maxBusy      = 512     // postponed processes in one request or response
 	maxHeldBytes = 8 << 20 // total size of the copies that wait to be sent; one copy may be larger
@@ -142,8 +142,10 @@ func (pf *Checker) copyAll(ctx context.Context, list []segue.Address) (next func
 
 	for _, addr := range list {
 		wg.Go(func() {
+			began := time.Now()
+
 			a := pf.copyOf(ctx, addr, busyWait)
-			if ctx.Err() != nil {
+			if ctx.Err() != nil || (a.err != nil && time.Since(began) >= busyWait) {
 				a = copyAttempt{addr: addr, again: true}
 			}
 

@@ -10,16 +10,17 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/parking"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/release/approval"
 )
 
 // Compatibility checks whether this release can take the state of the cluster. The [readiness.Latch] keeps a
@@ -37,6 +38,7 @@ type Compatibility struct {
 	Peers     *peer.Client
 	Catalogs  *peer.Catalogs
 	Preflight *Checker
+	Approval  *approval.Guard
 	ColdStart ColdStart // nil if the node needs none
 	Log       *slog.Logger
 	Review    func() readiness.Hold // returns why a rollout or gate keeps the node unready; may be nil
@@ -44,10 +46,8 @@ type Compatibility struct {
 
 // ColdStart guards state that another build stored before all its nodes stopped.
 type ColdStart interface {
-	// Identify determines the release that stored the state. Previous then returns that release, or "" if it is
-	// this release or the state no longer needs guarding.
-	Identify(ctx context.Context) error
-	Previous() string
+	// Identify returns the release that last served the stored state, or else this one.
+	Identify(ctx context.Context) (release string, err error)
 	// Check calls Identify, and returns why this release cannot read the state, or "".
 	Check(ctx context.Context) (reason string, err error)
 }
@@ -65,34 +65,23 @@ type WaiverRequest struct {
 var _ readiness.Cluster = (*Compatibility)(nil)
 
 // Task returns the function that runs the check once the node has joined. The check is skipped for a keeper, which
-// takes no state, and for a node with a checkpoint, which brings its own state. Call Task before the checkpoint is
-// restored.
+// takes no state, and for a node with a checkpoint, which brings its own state but still needs an approval. Call Task before the
+// checkpoint is restored.
 func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Context) error {
 	return func(ctx context.Context) error {
 		switch {
-		case len(c.Kinds) == 0, checkpointed != 0 && (c.Review == nil || c.ColdStart == nil):
+		case len(c.Kinds) == 0, checkpointed != 0 && !c.Approval.Automatic:
 			c.Readiness.Open()
 		case c.Lifecycle.Wait(ctx) != nil:
+		case c.Approval.Automatic && c.Cluster.Until(ctx, func(t *ownership.Table) bool { return rights.Read(t).Approved() != "" }) != nil:
 		case checkpointed == 0:
 			c.Readiness.Run(ctx, c.Cluster.ID(), c, c.Review)
-		case c.ColdStart.Identify(ctx) == nil && c.ColdStart.Previous() != "":
-			c.Readiness.Review(ctx, c.Cluster.ID(), c, c.reviewColdStart)
 		default:
-			c.Readiness.Open()
+			c.Readiness.Review(ctx, c.Cluster.ID(), c, c.Review)
 		}
 
 		return nil //nolint:nilerr // a node that stops before it has joined needs no check
 	}
-}
-
-// reviewColdStart keeps a node with another release's checkpoint unready, but only until this release's
-// before_move rollout hook has run.
-func (c *Compatibility) reviewColdStart() readiness.Hold {
-	if c.ColdStart.Previous() == "" {
-		return readiness.Hold{}
-	}
-
-	return c.Review()
 }
 
 // CheckStored implements [readiness.Cluster].
@@ -130,6 +119,15 @@ func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Memb
 // Check implements [readiness.Cluster]. Like [Checker.Plan], it compares the schemas and rehearses a sample of the
 // processes.
 func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (string, error) {
+	if c.Preflight.holders()[owners[0].Node] { // their schemas say nothing about the records
+		var ids []segue.NodeID
+		for _, m := range owners {
+			ids = append(ids, m.Node)
+		}
+
+		return c.sample(ctx, ids, false)
+	}
+
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
@@ -230,7 +228,7 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 		return reason, nil
 	}
 
-	return readiness.JudgeSample(&sample), nil
+	return readiness.JudgeSample(&sample, c.Preflight.holders()[owners[0]]), nil
 }
 
 // Waiver implements [readiness.Cluster].
@@ -266,7 +264,7 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum re
 
 	for _, w := range answers {
 		if w != nil {
-			sum.Allowed, sum.Reader = sum.Allowed || w.Allowed, sum.Reader || w.Reader
+			sum.Reader = sum.Reader || w.Reader
 		}
 	}
 
@@ -277,13 +275,15 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum re
 const OpWaiver = peer.Op[WaiverRequest, readiness.Waiver](peer.MethodWaiver)
 
 // ServeWaiver tells a peer whether its release is exempt from the check, and records an override.
-func (c *Compatibility) ServeWaiver(_ context.Context, remote segue.NodeID, q *WaiverRequest) (*readiness.Waiver, error) {
-	if q.Allow {
-		c.Readiness.Allow(q.Release)
+func (c *Compatibility) ServeWaiver(ctx context.Context, remote segue.NodeID, q *WaiverRequest) (*readiness.Waiver, error) {
+	if q.Allow { // the operator may have asked a node of Segue 0.6.0, which writes no record
+		if err := c.Approval.Allow(ctx, q.Release); err != nil {
+			return nil, err
+		}
 	}
 
 	// A peer that can read state parked here is exempt. A peer of this node's release would fail to read it too.
-	return &readiness.Waiver{Allowed: c.Readiness.Allowed(q.Release), Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
+	return &readiness.Waiver{Allowed: c.Approval.Allowed(q.Release), Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
 }
 
 // readsParked reports whether a peer knows the format of a process that is parked here.
@@ -304,17 +304,19 @@ func (c *Compatibility) readsParked(remote segue.NodeID) bool {
 	return false
 }
 
-// AllowRelease exempts a release from the check on all members.
-func (c *Compatibility) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
+// AllowRelease approves a release, and exempts it from the check. The broadcast is for nodes of Segue 0.6.0.
+func (c *Compatibility) AllowRelease(ctx context.Context, release string) error {
 	_, nodes := c.Peers.SplitByRelease(release)
 	if len(nodes) == 0 {
-		return admin.AllowedRelease{}, fmt.Errorf("no member runs release %q; segue members lists the releases: %w",
-			release, segue.ErrRefused)
+		return fmt.Errorf("no member runs release %q; segue members lists the releases: %w", release, segue.ErrRefused)
 	}
 
-	c.Readiness.Allow(release)
+	if err := c.Approval.Allow(ctx, release); err != nil {
+		return err
+	}
+
 	c.Log.WarnContext(ctx, "operator overrode the compatibility check", "release", release)
 	c.broadcast(ctx, &WaiverRequest{Release: release, Allow: true})
 
-	return admin.AllowedRelease{Release: release}, nil
+	return nil
 }

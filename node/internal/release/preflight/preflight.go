@@ -17,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/base/throttle"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/job"
@@ -85,6 +86,8 @@ func NewChecker(cfg Config) *Checker {
 // release and back. The kinds in restart may start anew instead.
 func (pf *Checker) Check(ctx context.Context, release string, restart ...string) error {
 	from, to := pf.Peers.SplitByRelease(release)
+	holders := pf.holders()
+	from = slices.DeleteFunc(from, func(m ownership.Member) bool { return holders[m.Node] }) // they pass records on unread
 
 	problems, err := pf.compareAll(ctx, from, to, restart)
 	if err != nil {
@@ -96,6 +99,12 @@ func (pf *Checker) Check(ctx context.Context, release string, restart ...string)
 	}
 
 	return nil
+}
+
+func (pf *Checker) holders() (holders map[segue.NodeID]bool) {
+	pf.Cluster.Table(func(t *ownership.Table) { holders = rights.Holders(t) })
+
+	return holders
 }
 
 // compareAll compares every kind between the sources and the targets, and returns the distinct reasons to refuse

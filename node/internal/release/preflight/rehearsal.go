@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
@@ -82,7 +83,7 @@ func (pf *Checker) rehearse(
 		return admin.Rehearsal{}, err
 	}
 
-	moves := movesOf(legs)
+	moves := pf.withOrphans(movesOf(legs), to)
 	x := pf.newRehearsal(from, to)
 	x.report.Processes, x.compare = counts.of(moves), compare
 
@@ -154,6 +155,22 @@ func movesOf(legs []rollout.Leg) []ownership.Move {
 	for _, leg := range legs {
 		moves = append(moves, leg.Moves...)
 	}
+
+	return moves
+}
+
+// withOrphans adds the shards that a forecast omits because their owners are absent. The rehearsal then waits for their next owners,
+// or reports them as unfinished.
+func (pf *Checker) withOrphans(moves []ownership.Move, to string) []ownership.Move {
+	pf.Cluster.Table(func(t *ownership.Table) {
+		targets := placement.Eligible(t, placement.OfRelease(to))
+
+		for i := range t.Shards {
+			if s := &t.Shards[i]; len(targets) > 0 && !t.Live(s.Owner, s.OwnerInc) && t.Members[s.Owner].Release != to {
+				moves = append(moves, ownership.Move{Shard: segue.ShardID(i), To: targets[i%len(targets)]})
+			}
+		}
+	})
 
 	return moves
 }
@@ -256,7 +273,7 @@ func (x *rehearsal) state() admin.Rehearsal {
 
 	r := x.report
 	r.Seconds = time.Since(x.began).Seconds()
-	r.Unfinished = slices.Clone(r.Unfinished)
+	r.Unfinished, r.Unseen = slices.Clone(r.Unfinished), slices.Clone(r.Unseen)
 	r.Failures = slices.SortedFunc(slices.Values(r.Failures), func(a, b admin.RehearsalFailure) int {
 		return cmp.Compare(a.Process, b.Process)
 	})

@@ -145,8 +145,8 @@ func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Ad
 	}
 
 	var (
-		list  []segue.Address
-		owner bool
+		list           []segue.Address
+		owner, loading bool
 	)
 
 	kind, key, _ := strings.Cut(after, "/")
@@ -154,7 +154,7 @@ func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Ad
 	order := func(a, b segue.Address) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key)) }
 
 	pf.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
-		owner = r.Role() == handoff.Owner
+		owner, loading = r.Role() == handoff.Owner, handoff.Loading(r)
 		r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) {
 			if order(addr, last) > 0 {
 				list = append(list, addr)
@@ -164,6 +164,10 @@ func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Ad
 
 	if !owner {
 		return nil, fmt.Errorf("shard %d is moving or has moved: %w", shard, segue.ErrNotOwner)
+	}
+
+	if loading {
+		return nil, fmt.Errorf("shard %d is being read from the store: %w", shard, segue.ErrRetry)
 	}
 
 	slices.SortFunc(list, order)
@@ -280,7 +284,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 		return out, false, nil //nolint:nilerr // x.fail has recorded the error, and the rehearsal continues
 	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Images.Peer(x.to).Restarts(addr.Kind),
-		c.Parked && x.converts[addr.Kind]: // this node would have to convert it but cannot read it; the target still might
+		c.Parked && x.converts[addr.Kind] && !x.svc.Host.Holding(): // this node would have to convert it but cannot read it; the target still might
 		k.Skipped++
 
 		return out, false, nil
@@ -288,7 +292,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: failureOf(addr, c.Altered)}
 
-	if x.converts[addr.Kind] || (x.svc.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record)) {
+	if !x.svc.Host.Holding() && (x.converts[addr.Kind] || (x.svc.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record))) {
 		if f := x.convert(addr, &c.Record, &out); f != nil {
 			x.fail(k, f)
 

@@ -93,6 +93,8 @@ func (c *comparer) unfit(name string) string {
 	switch {
 	case c.other == nil:
 		return "the new release runs a version of Segue that cannot compare answers"
+	case c.svc.Host.Holding():
+		return "the owner's release is not approved"
 	case c.svc.Host.AnswersWrongly(name):
 		return "the old release has failed this gate itself"
 	case c.svc.Images.Peer(c.to).Restarts(name):

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
@@ -236,6 +237,13 @@ func (x *rehearsal) revisit(ctx context.Context, w route, busy []string, until t
 		}
 
 		busy = slices.Concat(busy[n:], a.Busy)
+	}
+
+	if len(busy) > 0 {
+		x.mu.Lock()
+		x.report.Unseen = append(x.report.Unseen, fmt.Sprintf("%s stayed busy, such as %s",
+			phrase.Plural(len(busy), "process", "processes"), slices.Min(busy)))
+		x.mu.Unlock()
 	}
 
 	for kind, n := range countByKind(busy) {

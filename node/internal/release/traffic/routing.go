@@ -64,7 +64,7 @@ func (s *Splitter) destinations(bucket int) (first, second destination) {
 		return destination{kind: local}, second
 	case len(s.links[s.split.From]) > 0:
 		return s.reach(s.split.From), second
-	case slices.ContainsFunc(s.split.Peers, func(p Peer) bool { return !s.declined[p] }):
+	case s.split.Holds && len(s.split.Peers) == 0, slices.ContainsFunc(s.split.Peers, func(p Peer) bool { return !s.declined[p] }):
 		return destination{kind: held}, second
 	}
 

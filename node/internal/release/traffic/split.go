@@ -1,15 +1,13 @@
 package traffic
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
 const (
@@ -34,6 +32,8 @@ type Split struct {
 
 	// Barred is set if the node must not serve clients in place of another release, because it is not ready or was rejected.
 	Barred bool
+	// Holds is set if the node may not serve clients even if no other release runs.
+	Holds bool
 	// Joining is set if the node does not know the releases yet. Its clients wait.
 	Joining bool
 
@@ -69,6 +69,8 @@ func SplitOf(t *ownership.Table, self Standing) Split {
 	if s.From == "" && s.To == "" {
 		return Split{}
 	}
+
+	s.Holds = s.Barred && !rights.Read(t).Of(&me).Runs
 
 	s.Own = me.Release
 
@@ -137,7 +139,8 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 		s.Lingers = (ro.Back() || (ro.Undoes != 0 && !ro.Phase.Ended())) && s.Percent != s.Final && notes.OrderOf(t, ro).Order != nil
 	}
 
-	directed := ro != nil && applies(t, ro, me)
+	record := rights.Read(t)
+	directed := ro != nil && applies(record, ro, me)
 
 	switch {
 	case directed && me.Release == ro.From && self.Enabled && ro.Undoes != 0 && s.Percent == buckets:
@@ -150,7 +153,7 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 		s.Barred = !self.Accepted || ro.Back() || ro.Phase == ownership.RolledBack
 
 		return s, ro
-	case self.Accepted && !rejectedEarlier(t, me):
+	case self.Accepted && record.Of(me).Standing != admin.Rejected:
 		return Split{}, nil
 	case ro != nil && !ro.Phase.Ended() && ro.From != ro.To:
 		s.Barred = true
@@ -158,7 +161,7 @@ func sharesOf(t *ownership.Table, me *ownership.Member, self Standing) (Split, *
 		return s, ro
 	}
 
-	return Split{From: largestOther(t, me.Release), Barred: true}, nil
+	return Split{From: record.Source(me.Release), Barred: true}, nil
 }
 
 // aboutToShare reports whether the move that is under way gives clients to a rollout's target. The nodes learn of its end at
@@ -187,9 +190,9 @@ func TooEarly(t *ownership.Table, release string) bool {
 }
 
 // applies reports whether a rollout directs the traffic of a member. A rollout that has completed or rolled back still
-// directs the nodes that joined before it started or began to roll back, unless the shards have since moved in the opposite
-// direction. A node that joined later is a new deployment.
-func applies(t *ownership.Table, ro *ownership.Rollout, m *ownership.Member) bool {
+// directs the nodes that joined before it started or began to roll back, for as long as its verdict stands. A node that joined later
+// is a new deployment.
+func applies(record *rights.Record, ro *ownership.Rollout, m *ownership.Member) bool {
 	switch {
 	case ro.From == ro.To, m.Release != ro.From && m.Release != ro.To:
 		return false
@@ -199,42 +202,7 @@ func applies(t *ownership.Table, ro *ownership.Rollout, m *ownership.Member) boo
 		return false
 	}
 
-	arrived := rollout.ShareOf(t, ro.To).At > 0
-
-	return arrived == (ro.Phase == ownership.Completed)
-}
-
-// rejectedEarlier reports whether a member is left over from the last rollout of its release, which was rolled back or undid it.
-func rejectedEarlier(t *ownership.Table, m *ownership.Member) bool {
-	for i := range slices.Backward(t.Rollouts) {
-		if ro := &t.Rollouts[i]; ro.From == m.Release || ro.To == m.Release {
-			rejected := ro.To == m.Release && ro.Phase == ownership.RolledBack
-			undone := ro.From == m.Release && ro.Phase == ownership.Completed && ro.Undoes != 0
-
-			return (rejected || undone) && uint64(m.Inc) <= ro.Since && rollout.ShareOf(t, m.Release).At == 0
-		}
-	}
-
-	return false
-}
-
-// largestOther returns the release other than own that has a host and owns the most shards, or "" if none owns any.
-func largestOther(t *ownership.Table, own string) (largest string) {
-	shards := map[string]int{}
-
-	for i := range t.Shards {
-		if owner, ok := t.Members[t.Shards[i].Owner]; ok && owner.Release != own {
-			shards[owner.Release]++
-		}
-	}
-
-	for _, release := range slices.Sorted(maps.Keys(shards)) {
-		if shards[release] > shards[largest] && len(placement.Eligible(t, placement.OfRelease(release))) > 0 {
-			largest = release
-		}
-	}
-
-	return largest
+	return (record.Recorded(ro.To).Standing == admin.Approved) == (ro.Phase == ownership.Completed)
 }
 
 // Share returns the percentage of the clients that belong to a release.

@@ -15,9 +15,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
@@ -49,7 +49,7 @@ type Guard struct {
 	Config
 
 	own      notes.BuildID
-	previous atomic.Pointer[notes.BuildID] // the build that last served the state, if it differs from own
+	previous atomic.Pointer[notes.BuildID] // the build that last served the state, once it is identified
 	lifted   chan struct{}
 	lift     func() // closes lifted, once
 }
@@ -77,20 +77,11 @@ func (g *Guard) holds() bool {
 	}
 }
 
-// Previous returns the other release that last served the state, or "" once the guard is lifted.
-func (g *Guard) Previous() string {
-	if p := g.previous.Load(); p != nil && p.Release() != g.Release && g.holds() {
-		return p.Release()
-	}
-
-	return ""
-}
-
-// Identify finds the build that last served the state. It lifts the guard unless that build differs from this
-// node's, no rollout is active, and no running release can hand the state over.
-func (g *Guard) Identify(ctx context.Context) error {
-	if !g.holds() || g.previous.Load() != nil {
-		return nil
+// Identify returns the release that last served the state, or else this one. It lifts the guard unless another build served the
+// state, no rollout is active, and no running release can hand the state over.
+func (g *Guard) Identify(ctx context.Context) (release string, _ error) {
+	if known := g.previous.Load(); known != nil {
+		return known.Release(), nil
 	}
 
 	var rolling bool
@@ -101,27 +92,28 @@ func (g *Guard) Identify(ctx context.Context) error {
 	if previous == "" && !rolling && !g.attended("") && g.Store != nil {
 		stored, err := g.Store.Build(ctx)
 		if err != nil {
-			return err
+			return "", err
 		}
 
 		previous = notes.BuildID(stored)
 	}
 
-	if previous == "" || previous == g.own || rolling || g.attended(previous) {
-		g.lift()
+	previous = cmp.Or(previous, g.own)
 
-		return nil
+	if previous == g.own || rolling || g.attended(previous) {
+		g.lift()
+	} else {
+		g.Log.InfoContext(ctx, "the stored state was last served by another build", "release", previous.Release())
 	}
 
 	g.previous.Store(&previous)
-	g.Log.InfoContext(ctx, "the stored state was last served by another build", "release", previous.Release())
 
-	return nil
+	return previous.Release(), nil
 }
 
 // Check returns why this release cannot read the stored state of another build, "" if it can.
 func (g *Guard) Check(ctx context.Context) (reason string, err error) {
-	if err := g.Identify(ctx); err != nil || !g.holds() || g.Store == nil {
+	if _, err := g.Identify(ctx); err != nil || !g.holds() || g.Store == nil {
 		return "", err
 	}
 
@@ -131,12 +123,16 @@ func (g *Guard) Check(ctx context.Context) (reason string, err error) {
 // attended reports whether another release is running that can be compared with, and hand over to,
 // this one: the previous release, or one that serves shards.
 func (g *Guard) attended(previous notes.BuildID) bool {
+	var source string
+
+	g.Cluster.Table(func(t *ownership.Table) { source = rights.Read(t).Source(g.Release) })
+
 	profiles := g.Cluster.Restricted()
 
 	return slices.ContainsFunc(g.Cluster.Members(), func(m membership.Member) bool {
 		running := m.Hosting && !m.Fenced && (m.Gossip == gossip.StatusAlive || m.Gossip == gossip.StatusLeaving)
 
-		return running && m.Release != g.Release && (m.Release == previous.Release() || (m.Shards > 0 && !profiles[m.Node].Unproven()))
+		return running && m.Release != g.Release && (m.Release == previous.Release() || (m.Release == source && !profiles[m.Node].Unproven()))
 	})
 }
 
@@ -187,7 +183,7 @@ func (g *Guard) rollsOut() (started bool) {
 func (g *Guard) inService(t *ownership.Table) bool {
 	_, rolling := t.Active()
 
-	return !rolling && !g.othersOwn(t) && rollout.ShareOf(t, g.Release).At > 0
+	return !rolling && !g.othersOwn(t) && rights.Read(t).Approved() == g.Release
 }
 
 func (g *Guard) othersOwn(t *ownership.Table) bool {

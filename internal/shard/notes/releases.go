@@ -1,0 +1,32 @@
+package notes
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+)
+
+// A Record lists the standing of recent releases. Package rights reads it, and adds what has happened since it was written.
+type Record struct {
+	// Through is the last ended rollout that the record covers.
+	Through segue.Revision `json:"through"`
+	// Build is the release that the note [Build] named when the record was written.
+	Build string `json:"build,omitempty"`
+	// Verdicts has one entry for each release, the latest last.
+	Verdicts []Verdict `json:"verdicts"`
+}
+
+// A Verdict is the standing of one release, and what decided it.
+type Verdict struct {
+	Release  string         `json:"release"`
+	Standing admin.Standing `json:"standing"`
+	Why      string         `json:"why"`
+	Rollout  segue.Revision `json:"rollout,omitempty"` // 0 if no rollout decided it
+	// Since is the Raft index after which a node counts as having joined later than the verdict.
+	Since uint64 `json:"since"`
+	// Allowed is set if an operator has waived the release's checks.
+	Allowed bool `json:"allowed,omitempty"`
+	// Lapses is set if the verdict does not apply to a new deployment of the release.
+	Lapses bool `json:"lapses,omitempty"`
+	// Interruptions counts the consecutive rollouts that ended because the release had no node left.
+	Interruptions int `json:"interruptions,omitempty"`
+}

@@ -1,0 +1,239 @@
+package rights
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
+)
+
+// maxInterruptions is the number of consecutive rollouts that may lose all their nodes, for example to a failing liveness probe,
+// before the release is rejected.
+const maxInterruptions = 3
+
+// A Record holds the standing of all releases in one table, which must not change while the Record is in use.
+type Record struct {
+	notes.Record
+
+	t      *ownership.Table
+	stored notes.Note[notes.Record]
+}
+
+// Read returns the current record of a table.
+func Read(t *ownership.Table) *Record {
+	r := &Record{t: t, stored: notes.Releases.Read(t)}
+	r.Record = r.stored.Value
+	r.Verdicts = slices.Clone(r.Verdicts)
+
+	for i := range t.Rollouts {
+		if ro := &t.Rollouts[i]; ro.Revision > r.Through && ro.Phase.Ended() {
+			r.apply(ro)
+		}
+	}
+
+	for i, v := range r.Verdicts {
+		if failed := v.Standing == admin.Rejected || v.Standing == admin.Unjudged; failed && r.retried(&v) {
+			r.Verdicts[i] = notes.Verdict{Release: v.Release, Standing: admin.Unjudged, Why: fmt.Sprintf("rollout %d was retried", v.Rollout)}
+		}
+	}
+
+	if _, active := t.Active(); !active {
+		r.followBuild()
+		r.followService()
+	}
+
+	return r
+}
+
+func (r *Record) retried(v *notes.Verdict) bool {
+	return v.Rollout != 0 && notes.Retry.Of(v.Rollout).Read(r.t).Found
+}
+
+// Recorded returns the verdict on a release, regardless of an active rollout.
+func (r *Record) Recorded(release string) notes.Verdict {
+	if i := slices.IndexFunc(r.Verdicts, func(v notes.Verdict) bool { return v.Release == release }); i >= 0 {
+		return r.Verdicts[i]
+	}
+
+	return unjudged(release)
+}
+
+func unjudged(release string) notes.Verdict {
+	return notes.Verdict{Release: release, Standing: admin.Unjudged, Why: "it has not passed a rollout"}
+}
+
+// Approved returns the release that was approved last, or "" in a new cluster.
+func (r *Record) Approved() string { return r.latest(admin.Approved) }
+
+func (r *Record) latest(standing admin.Standing) string {
+	for _, v := range slices.Backward(r.Verdicts) {
+		if v.Standing == standing {
+			return v.Release
+		}
+	}
+
+	return ""
+}
+
+func (r *Record) set(v notes.Verdict) {
+	r.Verdicts = append(slices.DeleteFunc(r.Verdicts, func(o notes.Verdict) bool { return o.Release == v.Release }), v)
+}
+
+// approve approves the release of v, unless it is approved already.
+func (r *Record) approve(v notes.Verdict) {
+	if v.Release != "" && r.Recorded(v.Release).Standing != admin.Approved {
+		v.Standing = admin.Approved
+		r.set(v)
+	}
+}
+
+// replace approves the release of v, and supersedes the other approved releases.
+func (r *Record) replace(v notes.Verdict) {
+	for _, o := range slices.Clone(r.Verdicts) {
+		awaitsShards := o.Allowed && v.Rollout == 0 && o.Since > r.Recorded(v.Release).Since && r.hasHost(o.Release)
+
+		if o.Standing == admin.Approved && o.Release != v.Release && !awaitsShards {
+			r.set(notes.Verdict{
+				Release: o.Release, Standing: admin.Superseded, Why: "release " + v.Release + " replaced it",
+				Rollout: v.Rollout, Since: v.Since, Lapses: true,
+			})
+		}
+	}
+
+	r.approve(v)
+}
+
+// apply adds the verdicts of a rollout that has ended.
+func (r *Record) apply(ro *ownership.Rollout) {
+	returns := r.Returns(ro)
+	r.Through = ro.Revision
+	r.approve(notes.Verdict{Release: ro.From, Why: fmt.Sprintf("it served before rollout %d", ro.Revision), Since: ro.Since})
+
+	if ro.Phase != ownership.Completed {
+		r.set(r.failure(ro))
+
+		return
+	}
+
+	r.replace(notes.Verdict{Release: ro.To, Why: fmt.Sprintf("rollout %d completed", ro.Revision), Rollout: ro.Revision, Since: ro.Since})
+
+	if returns {
+		r.set(undone(ro))
+	}
+}
+
+// Returns reports whether a rollout goes back to the release that its source has replaced.
+func (r *Record) Returns(ro *ownership.Rollout) bool {
+	to := r.Recorded(ro.To)
+
+	return ro.Undoes != 0 || (to.Standing == admin.Superseded && to.Rollout != 0 && to.Rollout == r.Recorded(ro.From).Rollout)
+}
+
+// undone returns the verdict on the source of a rollout that returns. Only "segue rollout undo" also rejects later deployments.
+func undone(ro *ownership.Rollout) notes.Verdict {
+	return notes.Verdict{
+		Release: ro.From, Standing: admin.Rejected, Why: fmt.Sprintf("rollout %d undid it", ro.Revision),
+		Rollout: ro.Revision, Since: ro.Since, Lapses: ro.Undoes == 0 || wiretext.IsAutomatic(ro.Request),
+	}
+}
+
+// failure returns the verdict on the target of a rollout that has turned back or did not start.
+func (r *Record) failure(ro *ownership.Rollout) notes.Verdict {
+	release, unstarted := strings.CutSuffix(ro.To, wiretext.NotStarted)
+	before := r.Recorded(release)
+	v := notes.Verdict{Release: release, Standing: admin.Rejected, Rollout: ro.Revision, Since: ro.Since}
+
+	switch withdrawn := wiretext.IsNoNodeLeft(ro.Message, ro.To) && ro.Ledger.Restarts == 0; {
+	case before.Standing == admin.Approved && (unstarted || before.Since >= ro.Since):
+		return before
+	case unstarted:
+		v.Why = fmt.Sprintf("it failed the checks of rollout %d", ro.Revision)
+
+		return v
+	case ro.Aborted && wiretext.IsSuperseded(ro.Message):
+	case withdrawn, ro.Message == wiretext.Outage:
+		v.Interruptions = before.Interruptions + 1
+	default:
+		v.Why = fmt.Sprintf("rollout %d turned back", ro.Revision)
+
+		return v
+	}
+
+	v.Why = fmt.Sprintf("rollout %d was interrupted", ro.Revision)
+	if v.Interruptions < maxInterruptions {
+		v.Standing = admin.Unjudged
+	}
+
+	return v
+}
+
+// Found approves the release of a new cluster or of its stored state, unless a release is approved already.
+func (r *Record) Found(release string) {
+	if r.Approved() == "" {
+		r.approve(notes.Verdict{Release: release, Why: "the cluster began with it"})
+	}
+}
+
+// Allow approves a release on an operator's word. The former release stays approved until its last shard has left.
+func (r *Record) Allow(release string) {
+	if !r.Recorded(release).Allowed {
+		r.set(notes.Verdict{Release: release, Standing: admin.Approved, Why: "an operator allowed it", Since: r.t.Index, Allowed: true})
+	}
+}
+
+// Revoke rejects a release that an operator has allowed. If no other is approved, the release that it replaced is approved again.
+func (r *Record) Revoke(release string) {
+	r.set(notes.Verdict{Release: release, Standing: admin.Rejected, Why: "an operator revoked its override", Since: r.t.Index})
+
+	if r.Approved() == "" {
+		r.approve(notes.Verdict{Release: r.latest(admin.Superseded), Why: "the override of its successor was revoked", Since: r.t.Index})
+	}
+}
+
+// Revoked reports whether a verdict is that of [Record.Revoke], the only rejection that no rollout decides.
+func Revoked(v *notes.Verdict) bool { return v.Standing == admin.Rejected && v.Rollout == 0 }
+
+// Note returns the stored note and the value that should replace it. If that value is too large, the releases without hosts are
+// dropped, oldest first, and the rejected ones last.
+func (r *Record) Note() (stored notes.Note[notes.Record], value notes.Record) {
+	value = r.Record
+	value.Verdicts = slices.Clone(value.Verdicts)
+
+	for _, rejected := range [...]bool{false, true} {
+		dispensable := func(v notes.Verdict) bool {
+			return v.Standing != admin.Approved && (v.Standing == admin.Rejected) == rejected && !r.hasHost(v.Release)
+		}
+
+		for !notes.Releases.Fits(value) && slices.ContainsFunc(value.Verdicts, dispensable) {
+			i := slices.IndexFunc(value.Verdicts, dispensable)
+			value.Verdicts = slices.Delete(value.Verdicts, i, i+1)
+		}
+	}
+
+	return r.stored, value
+}
+
+// Stale reports whether the stored note lacks something that the record has.
+func (r *Record) Stale() bool {
+	stored, value := r.Note()
+
+	return value.Through != stored.Value.Through || value.Build != stored.Value.Build || !slices.Equal(value.Verdicts, stored.Value.Verdicts)
+}
+
+func (r *Record) hasHost(release string) bool {
+	return r.anyHost(release, func(m *ownership.Member) bool { return !m.Fenced })
+}
+
+func (r *Record) anyHost(release string, match func(*ownership.Member) bool) bool {
+	for _, m := range r.t.Members {
+		if m.Release == release && m.Hosting && match(&m) {
+			return true
+		}
+	}
+
+	return false
+}

@@ -1,0 +1,191 @@
+package approval
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
+	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/internal/text/scrub"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/readiness"
+	"github.com/segue-cluster/segue/node/internal/process/host"
+)
+
+// A Guard keeps a node from running anything while its release lacks the right.
+type Guard struct {
+	Release   string
+	Automatic bool     // the node has automatic rollouts
+	Kinds     []string // names
+	Cluster   *cluster.Cluster
+	Host      *host.Host
+	Readiness *readiness.Latch
+	Log       *slog.Logger
+
+	withheld string // why the host runs nothing, "" if it may; owned by Follow
+	shards   atomic.Int64
+	unready  atomic.Pointer[error]
+}
+
+// Follow applies the node's rights in a table. The data plane calls it before it acts on that table, from one goroutine at a time.
+func (g *Guard) Follow(t *ownership.Table) {
+	if !g.Automatic && !notes.Releases.Read(t).Found {
+		return
+	}
+
+	self, record := t.Members[g.Cluster.ID()], rights.Read(t)
+	own := record.Of(&self)
+
+	g.Readiness.Allow(own.Allowed)
+
+	why, shards := "", 0
+	if !own.Runs {
+		why, shards = Explain(t, &own.Verdict), owned(t, self.Node)
+	}
+
+	if why != g.withheld {
+		g.withhold(why)
+	}
+
+	if before := g.shards.Swap(int64(shards)); before == 0 && shards > 0 {
+		g.Log.Warn("this node holds state that its release may not serve", "reason", why)
+	}
+
+	// A node that was ready stays so, and forwards calls. It turns unready only if an operator must act.
+	var unready error
+
+	switch {
+	case shards > 0 && !HasHome(t, record):
+		unready = errors.New(Unserved(shards, g.Release, false) + "; " + why)
+	case why != "" && rights.Revoked(&own.Verdict):
+		unready = errors.New(why)
+	}
+
+	g.unready.Store(&unready)
+}
+
+func (g *Guard) withhold(why string) {
+	g.withheld = why
+
+	if why == "" {
+		g.Host.Withhold(kind.Unapproved, nil)
+	} else {
+		g.Host.Withhold(kind.Unapproved, &kind.Withholding{Kinds: g.Kinds, Why: fmt.Errorf("%s: %w", why, segue.ErrRetry)})
+	}
+}
+
+func owned(t *ownership.Table, node segue.NodeID) (n int) {
+	for i := range t.Shards {
+		if t.Shards[i].Owner == node {
+			n++
+		}
+	}
+
+	return n
+}
+
+// Err returns why the node is unready even if it was ready before, or nil.
+func (g *Guard) Err() error {
+	if err := g.unready.Load(); err != nil {
+		return *err
+	}
+
+	return nil
+}
+
+// Dispensable reports whether the node owns no shard, and its release has failed or must wait for its verdict while another serves.
+func (g *Guard) Dispensable() (dispensable bool) {
+	var profile ownership.Profile
+
+	g.Readiness.Describe(&profile)
+	g.Cluster.Table(func(t *ownership.Table) {
+		self, record := t.Members[g.Cluster.ID()], rights.Read(t)
+		source := record.Source(g.Release)
+		waits := !record.Of(&self).Ready && len(placement.Eligible(t, placement.OfRelease(source))) > 0
+
+		dispensable = owned(t, self.Node) == 0 && (waits || profile.Rejected != "" || profile.Incompatible != "")
+	})
+
+	return dispensable
+}
+
+// Withheld returns the number of shards that the node owns and may not serve.
+func (g *Guard) Withheld() int { return int(g.shards.Load()) }
+
+// Allowed reports whether an operator's override is in force for a release.
+func (g *Guard) Allowed(release string) (allowed bool) {
+	g.Cluster.Table(func(t *ownership.Table) { allowed = rights.Read(t).Recorded(release).Allowed })
+
+	return allowed
+}
+
+// HasHome reports whether a host is running to which the state of a holder can return.
+func HasHome(t *ownership.Table, record *rights.Record) bool {
+	for _, m := range t.Members {
+		if m.Hosting && !m.Fenced && !m.Draining && !m.Suspended && record.Of(&m).Heir != ownership.AnyHeirs {
+			return true
+		}
+	}
+
+	return false
+}
+
+// Unserved describes shards that a release holds without the right to serve them, and what ends that.
+func Unserved(shards int, release string, returning bool) string {
+	text := fmt.Sprintf("release %s is not approved, and holds %s without serving", release, phrase.Plural(shards, "shard", "shards"))
+	if returning {
+		return text + "; the state is returning to a release that may serve it"
+	}
+
+	return text + "; start a node of an approved release, or let this one serve with: " + Override(release)
+}
+
+// Override returns the command that lets a release serve.
+func Override(release string) string { return "segue allow-release " + release }
+
+// Explain says why a release may not serve, and what an operator can do. Unauthenticated probes may read the text.
+func Explain(t *ownership.Table, v *notes.Verdict) string {
+	ro, known := t.Rollout(v.Rollout)
+	text := fmt.Sprintf("release %s is %s: %s", v.Release, v.Standing, v.Why)
+
+	switch {
+	case !known:
+		return text + "; deploy another release, or override with: " + Override(v.Release)
+	case rollout.Target(ro) == v.Release && ro.Phase != ownership.Completed:
+		text = fmt.Sprintf("rollout %d to release %s is %s: %s", ro.Revision, v.Release, ro.Phase, scrub.Text(rollout.Outcome(ro)))
+	}
+
+	return fmt.Sprintf("%s; deploy another release, retry with: segue rollout retry %d, or override with: %s",
+		text, ro.Revision, Override(v.Release))
+}
+
+// NotCompared precedes, in the reason of a rollout, what its rehearsal has not seen.
+const NotCompared = "; not compared: "
+
+// Decided returns what decided the standing of a release, with the outcome of a rollout that failed, or the gaps in its evidence.
+func Decided(t *ownership.Table, v *notes.Verdict) string {
+	ro, known := t.Rollout(v.Rollout)
+	if !known || rollout.Target(ro) != v.Release {
+		return v.Why
+	}
+
+	if outcome := rollout.Outcome(ro); v.Standing == admin.Rejected && outcome != "" {
+		return v.Why + ": " + scrub.Text(outcome)
+	}
+
+	if _, unseen, found := strings.Cut(ro.Reason, NotCompared); found {
+		return v.Why + NotCompared + unseen
+	}
+
+	return v.Why
+}
