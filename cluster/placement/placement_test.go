@@ -147,7 +147,7 @@ func TestHeading(t *testing.T) {
 			f.rollout("1.0.0", "1.0.2", ownership.Completed)
 			f.join(4, "1.0.0")
 		}, "1.0.0"},
-		{"after a failure", func(f *fixture) { f.rollout("1.0.1", "1.0.2", ownership.Failed) }, "1.0.2"},
+		{"after a failure", func(f *fixture) { f.rollout("1.0.1", "1.0.2", ownership.Failed) }, "1.0.1"},
 		{"the only one left", func(f *fixture) {
 			f.rollout("1.0.2", "1.0.1", ownership.Completed)
 			f.drain(1)

@@ -17,7 +17,7 @@ func TestVotesAvoidProvisionalReleases(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		rollout  ownership.Rollout
-		releases string // of nodes 1 to 5; node 1 leads, and node 5 owns the shard
+		releases string // of nodes 1 to 5; node 1 leads, and node 5 owns the shards
 		voters   int    // the first nodes vote
 		want     string // the releases of the voters, sorted
 	}{
@@ -34,14 +34,19 @@ func TestVotesAvoidProvisionalReleases(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			v := rest(t)
-			v.Table.Rollouts = []ownership.Rollout{tt.rollout}
 
 			for i, release := range tt.releases {
 				join(v, byte(i+1), string(release), true)
 				v.Servers[i].Voter = i < tt.voters
 			}
 
-			v.Table.Shards[0].Owner = node(5)
+			tt.rollout.Revision, tt.rollout.Since = 1, v.Table.Index
+			v.Table.Rollouts = []ownership.Rollout{tt.rollout}
+
+			for i := range v.Table.Shards {
+				v.Table.Shards[i].Owner, v.Table.Shards[i].OwnerInc = node(5), v.Table.Members[node(5)].Inc
+			}
+
 			converge(t, v)
 
 			var got []byte

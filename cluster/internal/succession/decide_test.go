@@ -85,6 +85,7 @@ func TestSharedShardWaitsForItsRelease(t *testing.T) {
 		w := newWorld(setup{storage: ownership.StorageShared, spareStorage: ownership.StorageShared})
 		other := w.table.Members[spare]
 		other.Release = "2"
+		c.rollout.Revision = 1
 		w.table.Members[spare], w.table.Rollouts = other, []ownership.Rollout{c.rollout}
 		w.apply(ownership.Fence{Node: owner, Inc: w.first})
 

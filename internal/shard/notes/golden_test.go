@@ -103,6 +103,11 @@ func samples() []sample {
 			Release: "1.1.0", Previous: "1.0.0", Target: "function", State: admin.HookFailed, Attempts: 5, Node: "test_1.1.0@node3", Inc: 18,
 			Started: 946684801220, Ended: 946684816220, Error: "postgres://xxxxx@db/app\nis down",
 		}).after(1, "after_rollback", 6),
+		sampleOf("automatic", "automatic/{start}", notes.Automatic.Of(77), notes.Marker{}),
+		sampleOf("releases", "releases", notes.Releases, notes.Record{Through: 2, Build: "1.0.0", Verdicts: []notes.Verdict{
+			{Release: "1.1.0", Standing: admin.Rejected, Why: "rollout 2 undid it", Rollout: 2, Since: 90, Lapses: true, Interruptions: 1},
+			{Release: "1.0.0", Standing: admin.Approved, Why: "an operator allowed it", Since: 95, Allowed: true},
+		}}),
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
 		sampleOf("order", "order", notes.Order.Of(1), notes.Ordering{

@@ -23,6 +23,8 @@ type Verdict struct {
 	Rollout  segue.Revision `json:"rollout,omitempty"` // 0 if no rollout decided it
 	// Since is the Raft index after which a node counts as having joined later than the verdict.
 	Since uint64 `json:"since"`
+	// Ended is the Raft index at which the record learned that the rollout had completed, or 0.
+	Ended uint64 `json:"ended,omitempty"`
 	// Allowed is set if an operator has waived the release's checks.
 	Allowed bool `json:"allowed,omitempty"`
 	// Lapses is set if the verdict does not apply to a new deployment of the release.

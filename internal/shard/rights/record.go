@@ -119,7 +119,9 @@ func (r *Record) apply(ro *ownership.Rollout) {
 		return
 	}
 
-	r.replace(notes.Verdict{Release: ro.To, Why: fmt.Sprintf("rollout %d completed", ro.Revision), Rollout: ro.Revision, Since: ro.Since})
+	r.replace(notes.Verdict{
+		Release: ro.To, Why: fmt.Sprintf("rollout %d completed", ro.Revision), Rollout: ro.Revision, Since: ro.Since, Ended: r.t.Index,
+	})
 
 	if returns {
 		r.set(undone(ro))

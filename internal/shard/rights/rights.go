@@ -55,7 +55,8 @@ func (r *Record) verdictOf(m *ownership.Member) notes.Verdict {
 	case !Automatic(r.t, m) && r.t.Profiles[m.Node].Unproven():
 	case !Automatic(r.t, m):
 		return notes.Verdict{Release: m.Release, Standing: admin.Approved, Why: "it needs no automatic rollout"}
-	case v.Lapses && !r.Deployed(m.Release) && !m.Draining:
+	case v.Lapses && !r.Deployed(m.Release) && !m.Draining,
+		v.Standing == admin.Superseded && notes.Hooks.Of(v.Rollout, admin.AfterFinalize).Read(r.t).Value.Started != 0:
 		return unjudged(m.Release)
 	}
 

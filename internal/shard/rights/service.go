@@ -41,25 +41,36 @@ func (r *Record) followService() {
 	}
 
 	before, former := r.Recorded(v.Release), r.Recorded(r.Approved())
-	returned := before.Standing == admin.Superseded && before.Rollout != 0 && before.Rollout == former.Rollout
 
 	switch {
 	case before.Standing == admin.Rejected && len(notes.Answers.Of(before.Rollout).Read(r.t).Value.Withheld) > 0:
-		return // even without automatic rollouts, a release that failed the gate "answers" does not serve
-	case returned:
-		v.Why = "release " + former.Release + " lost its shards to it"
+		// Even without automatic rollouts, a release that failed the gate "answers" does not serve.
+	case before.Standing == admin.Superseded && before.Rollout != 0 && before.Rollout == former.Rollout:
+		r.fallBack(&former, v)
+	default:
+		r.replace(v)
+	}
+}
+
+// fallBack approves a release again, because all shards have returned to it from the one that replaced it. That is no verdict on the
+// latter while one of its nodes has survived, as after a partition, or while the older release is being stopped.
+func (r *Record) fallBack(newer *notes.Verdict, older notes.Verdict) {
+	stays := func(m *ownership.Member) bool { return !m.Fenced && !m.Draining }
+	survives := func(m *ownership.Member) bool { return stays(m) && uint64(m.Inc) <= newer.Ended }
+
+	if r.anyHost(newer.Release, survives) || !r.anyHost(older.Release, stays) {
+		return
 	}
 
-	r.replace(v)
-
-	if returned && Survives(r.t, v.Release, former.Since) {
-		r.set(notes.Verdict{
-			Release: former.Release, Standing: admin.Rejected, Rollout: former.Rollout, Lapses: true,
-			Why: fmt.Sprintf("it crashed after rollout %d, and its shards failed over to release %s", former.Rollout, v.Release),
-		})
-	} else if returned {
-		r.set(notes.Verdict{Release: former.Release, Standing: admin.Unjudged, Why: "all nodes crashed during its trial"})
+	v := notes.Verdict{Release: newer.Release, Standing: admin.Unjudged, Why: "its nodes were stopped, or all nodes crashed"}
+	if r.Deployed(newer.Release) && Survives(r.t, older.Release, newer.Ended) {
+		v.Standing, v.Rollout, v.Lapses = admin.Rejected, newer.Rollout, true
+		v.Why = fmt.Sprintf("it crashed after rollout %d, and its shards failed over to release %s", newer.Rollout, older.Release)
 	}
+
+	older.Why = "the shards of release " + newer.Release + " returned to it"
+	r.replace(older)
+	r.set(v)
 }
 
 // servingOwners returns the owners of one release that are approved or superseded, and whether they own all shards.

@@ -80,7 +80,6 @@ func New(cfg *Config, b Below) *Subsystem {
 		Cluster:   c.Cluster,
 		Kinds:     c.Kinds.Kinds,
 		Memory:    c.Memory,
-		Readiness: c.Readiness,
 		Lifecycle: c.Lifecycle,
 		Storage:   b.Storage.Writer,
 		Fitness:   b.Storage.Fitness,

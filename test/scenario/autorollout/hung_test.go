@@ -48,7 +48,7 @@ func TestFixBehindAHungHandlerWithoutACopy(t *testing.T) {
 
 		fix := c.Launch(good("1.0.1"))
 
-		for _, wait := range []time.Duration{30 * time.Second, node.DefaultHandoffTimeout} {
+		for _, wait := range []time.Duration{time.Minute, node.DefaultHandoffTimeout} {
 			c.Advance(wait)
 
 			if err := fix.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), command) {

@@ -116,7 +116,7 @@ func TestRejectedNodeDoesNotStandInForAnUnreachableRelease(t *testing.T) {
 	})
 }
 
-func TestRejectedReleaseServesOnceNoOtherRuns(t *testing.T) {
+func TestRejectedReleaseServesClientsOnlyOnceAllowed(t *testing.T) {
 	t.Parallel()
 
 	simulate(t, func(s *site) {
@@ -127,6 +127,13 @@ func TestRejectedReleaseServesOnceNoOtherRuns(t *testing.T) {
 			s.MustStop(old)
 		}
 
+		resp, err := n.Request(s.t.Context(), http.MethodGet, target(n, "/"), "")
+		if err != nil || resp.Status != http.StatusServiceUnavailable {
+			s.t.Errorf("the node answered %+v, %v, want status 503", resp, err)
+		}
+
+		_, err = n.Admin().AllowRelease(s.t.Context(), newRelease)
+		fleettest.Must(s.t, err)
 		s.expectOnly(newRelease, n, func() bool { return true })
 	})
 }

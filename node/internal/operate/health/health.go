@@ -24,7 +24,6 @@ type Checker struct {
 	Cluster   *cluster.Cluster
 	Kinds     map[string]*kind.Kind // by name, without aliases
 	Memory    *memlimit.Governor
-	Readiness *readiness.Latch
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
 	Fitness   *durable.Fitness
@@ -92,7 +91,7 @@ func (h *Checker) ReadyForHandoff() []httpapi.Check {
 }
 
 func (h *Checker) compatible() httpapi.Check {
-	err := cmp.Or(h.Fitness.Missing, h.Approval.Err(), h.Readiness.Err()) // "segue wait" takes a failure of this check as final
+	err := cmp.Or(h.Fitness.Missing, h.Approval.Err()) // "segue wait" takes a failure of this check as final
 
 	return httpapi.Check{Name: "compatible", Err: err, Pending: errors.As(err, new(readiness.PendingError))}
 }

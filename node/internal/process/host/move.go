@@ -98,8 +98,7 @@ func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Se
 
 // activate builds a process from the record that a source sent or, without one, from the local copy.
 func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
-	holding := h.Holding() // a holder keeps every record, although it decodes none
-	res := handoff.Activated{Process: p.Addr, Turn: e.Turn, Unread: holding}
+	res := handoff.Activated{Process: p.Addr, Turn: e.Turn}
 	h.inherit(p, e)
 
 	if e.Record.Bytes == nil {
@@ -118,7 +117,7 @@ func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
 	}
 
 	e.Record.Opened = nil
-	res.Unread, res.Exists = holding || image.Unread(r), r.Exists() || r.Poisoned()
+	res.Unread, res.Exists = h.Holding() || image.Unread(r), r.Exists() || r.Poisoned()
 	res.Lost = r.Codec == handoff.CodecLost && !res.Exists
 	p.opaque = res.Unread && p.HasContainers() // no deltas: a source that had parked it cannot apply them
 	h.adopt(p, r)

@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -78,7 +79,12 @@ func (h *Host) load(p *process) error {
 // loadArrived loads a process that a session has brought, and returns the text of any error.
 func (h *Host) loadArrived(p *process) string {
 	before := p.State
+
 	err := h.load(p)
+	if errors.Is(err, errHeld) { // the record may be readable
+		return ""
+	}
+
 	h.noteParked(p)
 
 	if p.State != before {

@@ -1,6 +1,7 @@
 package approval
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -34,7 +35,7 @@ type Guard struct {
 
 	withheld string // why the host runs nothing, "" if it may; owned by Follow
 	shards   atomic.Int64
-	unready  atomic.Pointer[error]
+	outage   atomic.Pointer[outage]
 }
 
 // Follow applies the node's rights in a table. The data plane calls it before it acts on that table, from one goroutine at a time.
@@ -62,17 +63,18 @@ func (g *Guard) Follow(t *ownership.Table) {
 	}
 
 	// A node that was ready stays so, and forwards calls. It turns unready only if an operator must act.
-	var unready error
-
-	switch {
-	case shards > 0 && !HasHome(t, record):
-		unready = errors.New(Unserved(shards, g.Release, false) + "; " + why)
-	case why != "" && rights.Revoked(&own.Verdict):
-		unready = errors.New(why)
+	var o outage
+	if shards > 0 && !HasHome(t, record) {
+		o = outage{why: why, unserved: Unserved(shards, g.Release, false)}
+	} else if rights.Revoked(&own.Verdict) {
+		o.why = why
 	}
 
-	g.unready.Store(&unready)
+	g.outage.Store(&o)
 }
+
+// An outage says why a node must be unready even if it was ready before.
+type outage struct{ why, unserved string }
 
 func (g *Guard) withhold(why string) {
 	g.withheld = why
@@ -94,13 +96,18 @@ func owned(t *ownership.Table, node segue.NodeID) (n int) {
 	return n
 }
 
-// Err returns why the node is unready even if it was ready before, or nil.
+// Err returns why the node is not ready, or nil. It extends the error of the readiness latch.
 func (g *Guard) Err() error {
-	if err := g.unready.Load(); err != nil {
-		return *err
+	o, err := cmp.Or(g.outage.Load(), &outage{}), g.Readiness.Err()
+	if err == nil && o.why != "" {
+		err = errors.New(o.why)
 	}
 
-	return nil
+	if o.unserved != "" {
+		return fmt.Errorf("%w; %s", err, o.unserved)
+	}
+
+	return err
 }
 
 // Dispensable reports whether the node owns no shard, and its release has failed or must wait for its verdict while another serves.

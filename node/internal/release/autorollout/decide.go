@@ -88,7 +88,7 @@ func (v *View) decide() Decision {
 		return Decision{Action: v.follow(active, record).Action}
 	case busy && rollout.Target(active) == self.Release:
 		return v.follow(active, record)
-	case v.failingOver(self.Release):
+	case own.Ready && !own.Allowed && v.failingOver(self.Release):
 		return hold(Wait, "waiting for the shards of a crashed node of release %s to fail over", self.Release)
 	case own.Ready:
 		// After an undo, stay unready while a hook is due. Otherwise the orchestrator could stop the last node of
@@ -111,14 +111,17 @@ func (v *View) decide() Decision {
 }
 
 // failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to its
-// mirror. Until the failover, a crash of the whole release cannot be told from that of one node.
+// mirror, or all have. Until the crashed nodes are known, a crash of the whole release cannot be told from that of one node.
 func (v *View) failingOver(release string) bool {
 	t := v.Table
-	ro, extended := placement.ExtendedTrial(t)
 
-	return extended && ro.To == release && ro.Revision <= v.Settled && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-		return !t.Live(s.Owner, s.OwnerInc) && s.Mirror.Session != 0
-	})
+	ro, extended := placement.ExtendedTrial(t)
+	if !extended || ro.To != release || ro.Revision > v.Settled {
+		return false
+	}
+
+	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return !t.Live(s.Owner, s.OwnerInc) && s.Mirror.Session != 0 }) ||
+		(placement.FailedOver(t, ro) == len(t.Shards) && rollout.CanFallBack(t, ro))
 }
 
 // wayBack returns the command by which an operator returns to a replaced release.

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/release/autorollout"
 )
 
@@ -32,13 +33,23 @@ func newWorld(replicas int) *world {
 		w.join("1")
 	}
 
-	return w.own()
+	return w.own().note("releases", `{"verdicts":[{"release":"1","standing":"approved"}]}`)
+}
+
+func (w *world) note(key, value string) *world {
+	w.Table.Notes = slices.DeleteFunc(w.Table.Notes, func(n ownership.Note) bool { return n.Key == key })
+	w.Table.Notes = append(w.Table.Notes, ownership.Note{Key: key, Version: 1, Value: value})
+
+	return w
 }
 
 func (w *world) join(release string) *world {
 	w.Table.Index++
 	w.Self, w.Settled = segue.NodeID{byte(w.Table.Index)}, w.Table.NextRevision()-1
-	w.Table.Members[w.Self] = ownership.Member{Node: w.Self, Inc: segue.Incarnation(w.Table.Index), Release: release, Hosting: true}
+	w.Table.Members[w.Self] = ownership.Member{
+		Node: w.Self, Inc: segue.Incarnation(w.Table.Index), Start: w.Table.Index, Release: release, Hosting: true,
+	}
+	w.note(fmt.Sprint("automatic/", w.Table.Index), "automatic")
 
 	if _, active := w.Table.Active(); active {
 		w.Settled--
@@ -133,7 +144,15 @@ func TestDecide(t *testing.T) {
 		early     = func(w *world) { w.InPhase = stageTime / 2 }
 		takenOver = func(w *world) { w.Observed = time.Second }
 		noVoter   = func(w *world) { w.MissingVoter = "a" }
-		stopOld   = func(w *world) {
+		late      = func(w *world) { w.Unchanged = 2 * time.Minute }
+		strict    = func(w *world) { w.Policy.RequireData = true }
+		fenceOld  = func(w *world) {
+			for id, m := range w.Table.Members {
+				m.Fenced = m.Release == "1"
+				w.Table.Members[id] = m
+			}
+		}
+		stopOld = func(w *world) {
 			for id, m := range w.Table.Members {
 				m.Draining = m.Release == "1"
 				w.Table.Members[id] = m
@@ -147,7 +166,7 @@ func TestDecide(t *testing.T) {
 	}{
 		"scale-out":                 {newWorld(3).join("1"), "ready"},
 		"new release":               {newWorld(3).join("2"), "start"},
-		"shards from an early stop": {newWorld(3).with(func(w *world) { w.Table.Shards = append(w.Table.Shards, w.Table.Shards[0]) }).join("2").own(), "start"},
+		"shards from an early stop": {newWorld(3).with(func(w *world) { w.Table.Shards = append(w.Table.Shards, w.Table.Shards[0]) }).join("2").own(), "wait"},
 		"older sibling prepares": {newWorld(3).join("2").with(func(w *world) {
 			w.Table.Profiles = map[segue.NodeID]ownership.Profile{w.Self: {Unchecked: true}}
 		}).join("2"), "wait"},
@@ -178,7 +197,16 @@ func TestDecide(t *testing.T) {
 		},
 		"failed":                        {canary().end(ownership.RolledBack, "errors").join("2"), "rejected"},
 		"failed, back before the owner": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld), "rejected"},
-		"failed, the last release left": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld).own(), "ready"},
+		"failed, the last release left": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld).own(), "rejected"},
+
+		"the old nodes are stopping":     {newWorld(3).with(stopOld).join("2"), "start"},
+		"the old nodes are down":         {newWorld(3).with(fenceOld).join("2"), "wait"},
+		"the old nodes stay down":        {newWorld(3).with(fenceOld).join("2").with(late), "start"},
+		"they stay down, data required":  {newWorld(3).with(fenceOld).join("2").with(late).with(strict), "wait"},
+		"they go down in a stage":        {canary().with(fenceOld), "wait"},
+		"they stay down in a stage":      {canary().with(fenceOld).with(late), "ready"},
+		"alone, early in its only stage": {canary().with(fenceOld).with(late).with(early), "wait"},
+		"all nodes crashed":              {canary().end(ownership.RolledBack, wiretext.Outage).join("2"), "start"},
 
 		"previous release":              {newWorld(1).replace("1", "2").join("1"), "start"},
 		"stray node after the cleanup":  {newWorld(1).replace("1", "2").finalize().join("1"), "rejected"},

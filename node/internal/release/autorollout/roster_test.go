@@ -30,9 +30,7 @@ func (w *world) enroll() *world {
 		panic(err)
 	}
 
-	w.Table.Notes = []ownership.Note{{Key: "roster", Version: 1, Value: string(value)}}
-
-	return w
+	return w.note("roster", string(value))
 }
 
 func TestRestartOrDeployment(t *testing.T) {
@@ -56,7 +54,7 @@ func TestRestartOrDeployment(t *testing.T) {
 		"restart after the cleanup":     {old().replace("1", "2").finalize().join("1").named("old"), "rejected"},
 		"the fix inherited the shards":  {inherited().with(crash).join("1").named("other"), "ready"},
 		"stopped and deployed again":    {fixed().with(stop).join("1").named("old"), "start"},
-		"undone release restarts":       {fixed().with(undo).with(crash).join("1").named("old"), "ready"},
+		"undone release restarts":       {fixed().with(undo).with(crash).join("1").named("old"), "rejected"},
 		"undone release deployed again": {fixed().with(undo).with(crash).join("1").named("other"), "start"},
 		"restart before it was ready":   {old().join("2").named("fix").join("2").named("fix"), "start"},
 	} {
