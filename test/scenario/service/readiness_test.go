@@ -97,9 +97,9 @@ func TestSingleProbeFailsWhileJoiningWithoutALeader(t *testing.T) {
 	}
 }
 
-// A proxy without a backend closes connections, as a node of another cluster does. A node whose seed is such a proxy must still
-// pass the probe.
-func TestSingleProbePassesBehindAnIdleProxy(t *testing.T) {
+// A proxy closes connections while it has no backend, which may be only for the moment. If a new node passed the probe then, an
+// orchestrator would stop the nodes that have the state.
+func TestSingleProbeFailsBehindAnIdleProxy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})
 
@@ -116,11 +116,18 @@ func TestSingleProbePassesBehindAnIdleProxy(t *testing.T) {
 		}()
 
 		n := c.Launch(node.Config{Expect: 3, Join: []string{c.Addr("proxy")}})
-		c.Await("the node is healthy", func() bool {
-			status, _ := n.Probe(t.Context(), "/healthz")
 
-			return status == http.StatusOK
-		})
+		for range 100 {
+			c.Advance(300 * time.Millisecond)
+
+			if status, _ := n.Probe(t.Context(), "/healthz"); status == http.StatusOK {
+				t.Fatal("a node that has only reached a proxy is healthy")
+			}
+		}
+
+		if err := c.Stop(n); err == nil {
+			t.Error("a node that was never admitted has exited cleanly")
+		}
 	})
 }
 
