@@ -113,7 +113,16 @@ func (w *world) rebootRejected() {
 	w.sleep(6 * time.Second)
 	w.await("the owners", func() error {
 		return w.ask(func(ctx context.Context, c *admin.Client, s admin.Status) error {
-			moved, err := w.movedAsLastResort(ctx, c, began)
+			// A node that has not heard yet that all are stopping uses the release as a last resort.
+			var moved []segue.ShardID
+
+			err := c.Events(ctx, admin.EventFilter{Types: []string{"shard.moved"}}, func(e admin.Event) error {
+				if !e.Time.Before(began) && e.Time.Before(began.Add(time.Second)) {
+					moved = append(moved, e.Shards...)
+				}
+
+				return nil
+			})
 			if err != nil {
 				return err
 			}
@@ -129,29 +138,6 @@ func (w *world) rebootRejected() {
 		})
 	})
 	w.retireAll(added)
-}
-
-// movedAsLastResort returns the shards that left a stopping node before it had heard that all nodes are stopping. If the stop
-// interrupts a move to the mirror, the mirror's disk may have the later writes, and the restart then completes the move.
-func (w *world) movedAsLastResort(ctx context.Context, c *admin.Client, stop time.Time) (moved []segue.ShardID, err error) {
-	targets := map[segue.ShardID]string{}
-
-	err = c.Events(ctx, admin.EventFilter{Types: []string{"shard.moving", "shard.moved", "shard.taken_over"}}, func(e admin.Event) error {
-		early := !e.Time.Before(stop) && e.Time.Before(stop.Add(time.Second))
-
-		for _, id := range e.Shards {
-			switch {
-			case early && e.Type == "shard.moving" && w.Mirrors && w.release.storage == embedded:
-				targets[id] = e.To
-			case early && e.Type == "shard.moved", e.Type == "shard.taken_over" && targets[id] == e.To:
-				moved = append(moved, id)
-			}
-		}
-
-		return nil
-	})
-
-	return moved, err
 }
 
 // backUpAndRestore takes a backup under load, destroys the cluster, and restores into a new one.
