@@ -86,6 +86,7 @@ type Cluster struct {
 
 	blank        atomic.Bool // this run began without a log of its branch, so its handshake omits extLog
 	resignFailed atomic.Bool // Resign gave up, so the leader may have changed this node's vote unnoticed
+	voteReleased atomic.Bool // the leader has confirmed that this node is out of the Raft configuration
 
 	metaMu   sync.Mutex    // keeps older gossip metadata from replacing newer
 	cookieMu sync.Mutex    // held while the keys are changed

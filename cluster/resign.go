@@ -18,7 +18,8 @@ import (
 const resignTimeout = 12 * time.Second
 
 // Remaining counts the other members that are not known to be stopping or draining, and
-// those of them that host processes and that [Config].Heirs accepts. Unreachable members count until they are fenced.
+// those of them that host processes. Unreachable members count until they are fenced. Hosts that [Config].Heirs
+// excludes do not count.
 func (c *Cluster) Remaining() (members, hosts int) {
 	stopping := map[uint64]bool{}
 	for _, g := range c.gossip.Members() {
@@ -33,9 +34,14 @@ func (c *Cluster) Remaining() (members, hosts int) {
 				continue
 			}
 
-			members++
+			heir := c.cfg.Heirs == nil || record.Of(&m).Heir >= c.cfg.Heirs() || m.Release == c.cfg.Name.Release
 
-			if m.Hosting && (c.cfg.Heirs == nil || record.Of(&m).Heir >= c.cfg.Heirs() || m.Release == c.cfg.Name.Release) {
+			// If this node's disk keeps the state, its restart must not depend on the votes of nodes that may be deleted.
+			if heir || c.cfg.Storage == ownership.StorageShared {
+				members++
+			}
+
+			if heir && m.Hosting {
 				hosts++
 			}
 		}
@@ -65,7 +71,7 @@ func (c *Cluster) StrandsMembers() bool {
 
 	members, _ := c.Remaining()
 
-	needed := others <= voters/2 && c.votes(c.id)
+	needed := others <= voters/2 && c.votes(c.id) && !c.voteReleased.Load()
 	mayBeNeeded := voters == 1 && c.inRaft(c.id) && c.resignFailed.Load()
 
 	return err == nil && (needed || mayBeNeeded) && (members > 0 || c.cutOff.Load())
@@ -116,6 +122,8 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 		return err
 	case !r.Gone:
 		return errors.New(r.Why)
+	default:
+		c.voteReleased.Store(true)
 	}
 
 	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a

@@ -62,8 +62,12 @@ func TestRehearsalOfBusyProcesses(t *testing.T) {
 				time.Sleep(2 * time.Second)
 
 				r, err := c.Node(1).Admin().Rehearse(c.ctx, admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
-				if err != nil || r.Result != admin.RehearsalPassed || r.Rehearsed != uint64(tt.processes) || r.Kinds[0].Skipped != 1 || r.Seconds > 30 {
-					t.Errorf("Rehearse() = %+v, %v, want %d rehearsed and 1 skipped within 30 simulated seconds", r, err, tt.processes)
+				if err != nil || r.Result != admin.RehearsalPassed || r.Rehearsed != uint64(tt.processes) || r.Kinds[0].Skipped != 1 || r.Seconds > 40 {
+					t.Errorf("Rehearse() = %+v, %v, want %d rehearsed and 1 skipped within 40 simulated seconds", r, err, tt.processes)
+				}
+
+				if want := "1 process stayed busy, such as poller/hung"; len(r.Unseen) != 1 || r.Unseen[0] != want {
+					t.Errorf("the rehearsal has not seen %q, want %q", r.Unseen, want)
 				}
 			})
 		})

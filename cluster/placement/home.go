@@ -89,6 +89,10 @@ func bestStanding(t *ownership.Table, record *rights.Record, hosts []segue.NodeI
 // nodes that decline its state.
 func heirsOf(t *ownership.Table, node segue.NodeID) *ownership.Table {
 	record, choice := rights.Read(t), t.Profiles[node].Heirs
+	if _, reported := t.Profiles[node]; !reported && rights.Automatic(t, new(t.Members[node])) { // a new leader has yet to hear it
+		choice = ownership.ServingHeirs
+	}
+
 	spare := choice == ownership.AnyHeirs && len(withHeadroom(t, Hosts(t, Any))) == 0 && len(withHeadroom(t, Eligible(t, Any))) > 0
 
 	view := *t

@@ -1,8 +1,11 @@
 package notes
 
 import (
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
 // A Record lists the standing of recent releases. Package rights reads it, and adds what has happened since it was written.
@@ -23,12 +26,22 @@ type Verdict struct {
 	Rollout  segue.Revision `json:"rollout,omitempty"` // 0 if no rollout decided it
 	// Since is the Raft index after which a node counts as having joined later than the verdict.
 	Since uint64 `json:"since"`
-	// Ended is the Raft index at which the record learned that the rollout had completed, or 0.
-	Ended uint64 `json:"ended,omitempty"`
 	// Allowed is set if an operator has waived the release's checks.
 	Allowed bool `json:"allowed,omitempty"`
 	// Lapses is set if the verdict does not apply to a new deployment of the release.
 	Lapses bool `json:"lapses,omitempty"`
 	// Interruptions counts the consecutive rollouts that ended because the release had no node left.
 	Interruptions int `json:"interruptions,omitempty"`
+}
+
+// JoinedOnTrial reports whether a member with automatic rollouts joined after the bake of a rollout, in its extended trial. The
+// table has no index for the end of the bake, but keeps the notes in the order in which they were written.
+func JoinedOnTrial(t *ownership.Table, m *ownership.Member, revision segue.Revision) bool {
+	trial := Trial.Of(revision).position(t)
+
+	return trial >= 0 && Automatic.Of(m.Start).position(t) > trial
+}
+
+func (k Key[V]) position(t *ownership.Table) int {
+	return slices.IndexFunc(t.Notes, func(n ownership.Note) bool { return n.Revision == k.revision && n.Key == k.name })
 }

@@ -119,9 +119,7 @@ func (r *Record) apply(ro *ownership.Rollout) {
 		return
 	}
 
-	r.replace(notes.Verdict{
-		Release: ro.To, Why: fmt.Sprintf("rollout %d completed", ro.Revision), Rollout: ro.Revision, Since: ro.Since, Ended: r.t.Index,
-	})
+	r.replace(notes.Verdict{Release: ro.To, Why: fmt.Sprintf("rollout %d completed", ro.Revision), Rollout: ro.Revision, Since: ro.Since})
 
 	if returns {
 		r.set(undone(ro))

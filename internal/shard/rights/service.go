@@ -56,14 +56,14 @@ func (r *Record) followService() {
 // latter while one of its nodes has survived, as after a partition, or while the older release is being stopped.
 func (r *Record) fallBack(newer *notes.Verdict, older notes.Verdict) {
 	stays := func(m *ownership.Member) bool { return !m.Fenced && !m.Draining }
-	survives := func(m *ownership.Member) bool { return stays(m) && uint64(m.Inc) <= newer.Ended }
+	survives := func(m *ownership.Member) bool { return stays(m) && !notes.JoinedOnTrial(r.t, m, newer.Rollout) }
 
 	if r.anyHost(newer.Release, survives) || !r.anyHost(older.Release, stays) {
 		return
 	}
 
 	v := notes.Verdict{Release: newer.Release, Standing: admin.Unjudged, Why: "its nodes were stopped, or all nodes crashed"}
-	if r.Deployed(newer.Release) && Survives(r.t, older.Release, newer.Ended) {
+	if r.Deployed(newer.Release) && Survives(r.t, older.Release, newer.Since) {
 		v.Standing, v.Rollout, v.Lapses = admin.Rejected, newer.Rollout, true
 		v.Why = fmt.Sprintf("it crashed after rollout %d, and its shards failed over to release %s", newer.Rollout, older.Release)
 	}

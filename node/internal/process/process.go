@@ -119,6 +119,10 @@ func newHost(cfg Config, c *core.Subsystem) *host.Host {
 		return c.Lifecycle.Driver() != nil && c.Catalogs.Everywhere(peer.MessageName(kindName, message))
 	}
 
+	for _, k := range c.Kinds.Kinds {
+		k.Held = h.Holding
+	}
+
 	limitConcurrency(&h.Hooks, c.Memory.Processors, c.Kinds.Funcs)
 	countFailures(&h.Hooks, c.Metrics)
 

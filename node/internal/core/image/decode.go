@@ -2,6 +2,7 @@ package image
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -49,7 +50,7 @@ func (x *Codec) decodeCopy(addr segue.Address, r handoff.Record, chunks *Assembl
 
 	env := Envelope{Ver: r.Ver, Timers: slices.Clone(r.Timers)}
 
-	return &c, env, c.Load()
+	return &c, env, c.load()
 }
 
 // Defer is an alternative to [Content.Load] after [Content.Decode]: it changes the condition to [Live], but leaves
@@ -85,7 +86,20 @@ func (c *Content) Recycle(r *handoff.Record, encoding []byte) {
 // Load decodes the state, if that has not been done. A state of an unknown kind stays parked without an error. If
 // decoding fails, the received chunks are embedded in the parked record, so that it can be passed on. If that
 // fails too, [Content.Assembling] stays true.
+//
+// While [Kind].Held reports true, it decodes no record, and fails with [ErrHeld].
 func (c *Content) Load() error {
+	if c.Is(Parked) && c.kind != nil && c.kind.Held != nil && c.kind.Held() {
+		return cmp.Or(c.park(), ErrHeld)
+	}
+
+	return c.load()
+}
+
+// ErrHeld says that a record is not decoded, although it may be readable.
+var ErrHeld = errors.New("the release of this node is not approved, and does not decode state")
+
+func (c *Content) load() error {
 	switch r := c.Undecoded(); {
 	case r != nil && len(r.Piece) > 0:
 		return c.loadChunks()
@@ -144,12 +158,11 @@ func (c *Content) loadChunks() error {
 		return nil
 	}
 
-	return cmp.Or(c.Park(), err)
+	return cmp.Or(c.park(), err)
 }
 
-// Park is an alternative to [Content.Load] that decodes nothing. It embeds any received chunks in the record, which alone is only the
-// last delta, and must not be stored or passed on.
-func (c *Content) Park() error {
+// park embeds any received chunks in the record, which alone is only the last delta, and must not be stored or passed on.
+func (c *Content) park() error {
 	if !c.Assembling() || len(c.record.Piece) == 0 { // a whole record supersedes the chunks
 		c.large = nil
 

@@ -21,6 +21,9 @@ type Kind struct {
 	Messages map[string]Message
 	Compact  bool // the state is a few scalars, so decoding it takes next to no memory
 
+	// Held reports whether the node only holds its processes. Copies are decoded regardless. Optional.
+	Held func() bool
+
 	declared  schema.Schema // the same schema with the size limits that the application declared
 	span      span          // the schema versions in this major version
 	lazy      bool          // an encoded state can be validated without decoding it

@@ -62,10 +62,6 @@ func (h *Host) load(p *process) error {
 		return err
 	}
 
-	if h.Holding() && p.Is(image.Parked) {
-		return cmp.Or(p.Park(), errHeld)
-	}
-
 	packed := image.Packed(p.Undecoded())
 	err := p.Load()
 
@@ -81,7 +77,7 @@ func (h *Host) loadArrived(p *process) string {
 	before := p.State
 
 	err := h.load(p)
-	if errors.Is(err, errHeld) { // the record may be readable
+	if errors.Is(err, image.ErrHeld) { // the record may be readable
 		return ""
 	}
 

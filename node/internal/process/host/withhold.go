@@ -1,8 +1,6 @@
 package host
 
 import (
-	"errors"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -37,8 +35,6 @@ func (h *Host) resume(cause kind.Cause) {
 
 // Holding reports whether the node only holds its processes.
 func (h *Host) Holding() bool { return h.withheld[kind.Unapproved].Load() != nil }
-
-var errHeld = errors.New("the release of this node is not approved, and does not decode state")
 
 // admitHeld returns why a turn may not run while the node only holds its processes. The turns that it admits pass on messages and
 // records, and run no code of the service.

@@ -75,8 +75,8 @@ func (l *crashLog) count(release string, since uint64) int {
 	return n
 }
 
-// nodes returns how many nodes of a release have crashed after a Raft index.
-func (l *crashLog) nodes(release string, since uint64) int {
+// nodes returns the names of the nodes of a release that have crashed after a Raft index.
+func (l *crashLog) nodes(release string, since uint64) map[string]bool {
 	names := map[string]bool{}
 
 	for _, c := range l.crashes {
@@ -85,5 +85,5 @@ func (l *crashLog) nodes(release string, since uint64) int {
 		}
 	}
 
-	return len(names)
+	return names
 }

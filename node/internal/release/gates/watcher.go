@@ -285,20 +285,23 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	c := w.current
 	silent, survived := "", false
 
+	w.readEvents(ctx)
+
+	restarted := w.crashes.nodes(ro.From, ro.Since)
+
 	for i, m := range members {
-		survived = survived || (readings[i] != nil && m.Release == ro.From && uint64(m.Inc) <= ro.Since)
+		survived = survived || (readings[i] != nil && m.Release == ro.From && uint64(m.Inc) <= ro.Since && !restarted[m.Name])
 
 		if readings[i] == nil && m.owner && m.Release == ro.To {
 			silent = m.Name
 		}
 	}
 
-	w.readEvents(ctx)
 	c.observation.OldCrashes, c.observation.NewCrashes = w.crashes.count(ro.From, ro.Since), w.crashes.count(ro.To, ro.Since)
 
-	if !survived && slices.ContainsFunc(members, func(m member) bool { return m.Release == ro.From }) {
+	if !survived {
 		// All nodes may have crashed together, so one crash of each new node is no evidence against its release.
-		c.observation.OldCrashes = max(c.observation.OldCrashes, w.crashes.nodes(ro.To, ro.Since))
+		c.observation.OldCrashes = max(c.observation.OldCrashes, len(w.crashes.nodes(ro.To, ro.Since)))
 	}
 
 	if p := c.evaluation.pairing; p != nil {

@@ -44,9 +44,9 @@ const OpDryRun = peer.Op[DryRunRequest, DryRunResponse](peer.MethodDryRun)
 
 // ServeDryRun converts copies of another node's processes to this release and back.
 func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRunRequest) (*DryRunResponse, error) {
-	source := host.DryRunPeer(from)
+	source, held := host.DryRunPeer(from), pf.holders()[from] // a holder passes records on unread, so its schemas do not matter
 
-	if q.Agree {
+	if q.Agree && !held {
 		// The sender announced its manifests on this request's connection, so they are current.
 		list, err := pf.Peers.KnownManifests(from)
 		if err == nil {
@@ -58,7 +58,7 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 		}
 	}
 
-	if !pf.Images.Agreed(source) {
+	if !held && !pf.Images.Agreed(source) {
 		return nil, fmt.Errorf("no schema versions were negotiated with %s: %w", pf.Peers.NameOf(from), segue.ErrRetry)
 	}
 
@@ -75,14 +75,14 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 			return nil, err
 		}
 
-		pf.dryRuns.Do(nil, func() { a.Results = append(a.Results, dryRun(pf.Images, r, source)) })
+		pf.dryRuns.Do(nil, func() { a.Results = append(a.Results, dryRun(pf.Images, r, source, held)) })
 	}
 
 	return a, nil
 }
 
-// dryRun converts a copy to this release and back, without running it.
-func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer) DryRunResult {
+// dryRun converts a copy to this release and, unless its source only holds it, back. It does not run the copy.
+func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer, held bool) DryRunResult {
 	addr, badAddress := segue.ParseAddress(q.Process)
 	r, badRecord := handoff.Sealed{Bytes: q.Record}.Record(images.Now())
 
@@ -99,6 +99,10 @@ func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer) DryRunResu
 		if err := k.CheckTimer(t); err != nil {
 			return DryRunResult{Failure: failureOf(addr, err)}
 		}
+	}
+
+	if held {
+		return DryRunResult{Failure: failureOf(addr, images.Check(addr, r))}
 	}
 
 	back, err := images.Transcode(addr, r, images.Peer(source))

@@ -125,7 +125,7 @@ func (x *rehearser) open(ctx context.Context) {
 	}
 
 	list, here := x.svc.Peers.ManifestsOf(ctx, x.to.Node)
-	if here == nil {
+	if here == nil && !x.svc.Host.Holding() {
 		here = x.svc.Host.Negotiate(x.to, list)
 	}
 

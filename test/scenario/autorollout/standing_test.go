@@ -1,0 +1,341 @@
+//go:build scenarios || postgres
+
+package autorollout_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/memstore"
+)
+
+// A site is a cluster in which one node of release 1.0.0 has counted each counter once. No orchestrator acts on it.
+type site struct {
+	*testcluster.Cluster
+
+	t     *testing.T
+	old   *testcluster.Node
+	equip func(*node.Config)
+	dir   string
+	used  atomic.Int64 // counts the conversions and activations of the release that lossy returns
+}
+
+func onSite(t *testing.T, equip func(*site, *node.Config), test func(*site)) {
+	t.Helper()
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{Cluster: testcluster.New(t, testcluster.Config{}), t: t, dir: t.TempDir()}
+		s.equip = func(cfg *node.Config) { equip(s, cfg) }
+		s.old = s.launch("old", good("1.0.0"))
+		s.WaitReady(s.old)
+
+		for i := range counters {
+			if _, err := node.Ask[counter](t.Context(), s.old.Node, address(i), "add", none{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		test(s)
+	})
+}
+
+func inMemory(*site, *node.Config) {}
+
+func onDisk(s *site, cfg *node.Config) {
+	cfg.DataDir, cfg.Durability, cfg.Checkpoint = s.dir+"/"+cfg.Name, node.DurabilityAsync, true
+}
+
+func inDatabase() func(*site, *node.Config) {
+	var database *memstore.Disk
+
+	return func(s *site, cfg *node.Config) {
+		if database == nil {
+			database = memstore.New(memstore.Config{Shared: true})
+		}
+
+		cfg.DataDir, cfg.Durability, cfg.Store = s.dir+"/"+cfg.Name, node.DurabilitySync, database.Open()
+	}
+}
+
+func (s *site) launch(name string, cfg node.Config) *testcluster.Node {
+	cfg.Name = name
+	s.equip(&cfg)
+
+	return s.Launch(cfg)
+}
+
+// lossy returns a release whose conversion erases the counters, and whose hook before_move fails.
+func (s *site) lossy() node.Config {
+	erase := func(int64) (int64, error) {
+		s.used.Add(1)
+
+		return 0, nil
+	}
+
+	cfg := releaseOf("1.1.0", schema.MustDefine[counter]("counter", 2, schema.Lens(1, "Erases.", schema.Convert("n", erase, erase))), add,
+		node.OnActivate(func(context.Context, string, *counter) (func(node.Reason), error) {
+			s.used.Add(1)
+
+			return func(node.Reason) {}, nil
+		}))
+	cfg.RolloutHooks.BeforeMove.Func = func(context.Context, admin.HookCall) error { return errBug }
+
+	return cfg
+}
+
+func (s *site) awaitUnready(n *testcluster.Node, reason string) {
+	s.t.Helper()
+	s.Eventually(func() error {
+		if err := n.Ready(s.t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
+			return errors.Join(fmt.Errorf("want a node that is unready with %q", reason), err)
+		}
+
+		return nil
+	})
+}
+
+func (s *site) reject(cfg node.Config) *testcluster.Node {
+	s.t.Helper()
+
+	n := s.launch("bad", cfg)
+	s.awaitUnready(n, "segue rollout retry 1")
+
+	return n
+}
+
+func (s *site) get(n *testcluster.Node, i int) (counter, error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
+	defer cancel()
+
+	return node.Ask[counter](ctx, n.Node, address(i), "get", none{})
+}
+
+func (s *site) wantCounters(n *testcluster.Node) {
+	s.t.Helper()
+	s.Advance(time.Second)
+	s.WaitReady(n)
+
+	for i := range counters {
+		if got, err := s.get(n, i); err != nil || got.N != 1 {
+			s.t.Fatalf("%s = %v, %v, want 1", address(i), got, err)
+		}
+	}
+}
+
+func (s *site) wantStanding(n *testcluster.Node, want admin.Standing, why string) {
+	s.t.Helper()
+
+	status, err := n.Admin().Status(s.t.Context())
+	if err != nil || !slices.ContainsFunc(status.Releases, func(r admin.Release) bool {
+		return r.Release == n.Name().Release && r.Standing == want && strings.Contains(r.DecidedBy, why)
+	}) {
+		s.t.Errorf("the releases are %+v, %v; want that of %s to be %s: %s", status.Releases, err, n.Name(), want, why)
+	}
+
+	members, err := n.Admin().Members(s.t.Context())
+	if err != nil || !slices.ContainsFunc(members, func(m admin.Member) bool { return m.Node == n.Name().String() && m.Standing == want }) {
+		s.t.Errorf("the members are %+v, %v; want %s to be %s", members, err, n.Name(), want)
+	}
+}
+
+// hold leaves the state with a release that was rejected.
+func (s *site) hold() *testcluster.Node {
+	s.t.Helper()
+
+	holder := s.reject(s.lossy())
+	s.used.Store(0)
+	s.MustStop(s.old)
+	s.Advance(time.Minute)
+
+	return holder
+}
+
+func TestHolderRunsNothingAndGivesTheStateBack(t *testing.T) {
+	onSite(t, inMemory, func(s *site) {
+		const command = "segue allow-release 1.1.0"
+
+		holder := s.hold()
+		s.awaitUnready(holder, "holds 12 shards without serving; start a node of an approved release, or let this one serve with: "+command)
+		s.wantStanding(holder, admin.Rejected, "before_move failed")
+
+		if status, err := holder.Admin().Status(s.t.Context()); err != nil || status.Health != admin.Unavailable || status.Next[0] != command {
+			s.t.Errorf("status = %s %q, %v; want it unavailable, with the command", status.Health, status.Next, err)
+		}
+
+		if _, metrics := holder.Probe(s.t.Context(), "/metrics"); !strings.Contains(metrics, "segue_unserved_shards 12") {
+			s.t.Error("the gauge segue_unserved_shards is not 12")
+		}
+
+		if got, err := s.get(holder, 0); err == nil || !strings.Contains(err.Error(), command) {
+			s.t.Errorf("a call returns %v, %v; want an error with the command", got, err)
+		}
+
+		s.wantCounters(s.launch("again", good("1.0.0")))
+
+		if n := s.used.Load(); n > 0 {
+			s.t.Errorf("the holder has run %d conversions or hooks", n)
+		}
+	})
+}
+
+func TestFixTakesTheStateFromAHolder(t *testing.T) {
+	onSite(t, inMemory, func(s *site) {
+		s.hold()
+
+		unfit := s.launch("unfit", incompatible("2.0.0"))
+		s.awaitUnready(unfit, "cannot take the cluster's state")
+		s.MustStop(unfit)
+
+		// The fix has another version 2 than the holder.
+		type noted struct {
+			N    int64  `msgpack:"n"`
+			Note string `msgpack:"note"`
+		}
+
+		fix := good("1.2.0")
+		fix.Kinds = []node.Kind{node.NewKind(schema.MustDefine[noted]("counter", 2, schema.Lens(1, "Adds a note.", schema.Add("note", ""))),
+			node.On("add", func(*node.Turn, *noted, none) (counter, error) { return counter{}, nil }),
+			node.Query("get", func(_ *node.Turn, c *noted, _ none) (counter, error) { return counter{c.N}, nil }))}
+		s.wantCounters(s.launch("fix", fix))
+	})
+}
+
+func TestLastingDiskKeepsTheStateAndTheVote(t *testing.T) {
+	onSite(t, onDisk, func(s *site) {
+		s.Kill(s.hold())
+		s.wantCounters(s.launch("old", good("1.0.0")))
+	})
+}
+
+func TestStoppingNodeIsTheReference(t *testing.T) {
+	onSite(t, func(_ *site, cfg *node.Config) { cfg.SuccessorWait = 2 * time.Minute }, func(s *site) {
+		s.old.Terminate()
+		s.Advance(2 * time.Second)
+		s.reject(s.lossy())
+		s.wantCounters(s.old)
+		s.wantCounters(s.launch("again", good("1.0.0")))
+	})
+}
+
+func TestOverrideSurvivesARestartUntilItIsRevoked(t *testing.T) {
+	onSite(t, onDisk, func(s *site) {
+		var j journal
+
+		cfg := j.hooked(good("1.1.0"), func(context.Context, admin.HookCall) error { return errBug })
+		n := s.reject(cfg)
+
+		if _, err := n.Admin().RevokeRelease(s.t.Context(), "1.1.0"); !errors.Is(err, segue.ErrRefused) {
+			s.t.Errorf("revoking no override: %v, want a refusal", err)
+		}
+
+		if _, err := n.Admin().AllowRelease(s.t.Context(), "1.1.0"); err != nil {
+			s.t.Fatal(err)
+		}
+
+		s.WaitReady(n)
+		s.MustStop(s.old)
+		s.MustStop(n)
+
+		n = s.launch("bad", cfg)
+		s.wantCounters(n)
+		s.wantStanding(n, admin.Approved, "an operator allowed it")
+
+		if _, err := n.Admin().RevokeRelease(s.t.Context(), "1.1.0"); err != nil {
+			s.t.Fatal(err)
+		}
+
+		s.awaitUnready(n, "an operator revoked its override")
+		s.wantCounters(s.launch("again", good("1.0.0")))
+	})
+}
+
+func TestFixGoesOnTrialAloneIfTheApprovedReleaseIsGone(t *testing.T) {
+	onSite(t, inDatabase(), func(s *site) {
+		for i := range 3 { // they keep the quorum
+			s.WaitReady(s.Launch(node.Config{Name: fmt.Sprint("keeper", i), Release: "0.0.1", Voters: 3}))
+		}
+
+		s.Advance(10 * time.Second)
+		s.Kill(s.old)
+
+		fix := s.launch("fix", good("1.0.1"))
+		s.Advance(100 * time.Second)
+		s.awaitUnready(fix, "waiting up to 2m0s for release 1.0.0 to return")
+		s.wantCounters(fix)
+		s.Advance(5 * time.Second)
+		s.wantStanding(fix, admin.Approved, "not compared: release 1.0.0 did not answer")
+	})
+}
+
+func TestCrashOfAllNodesIsNotBlamedOnTheNewRelease(t *testing.T) {
+	onSite(t, onDisk, func(s *site) {
+		cfg := good("1.1.0")
+		cfg.Rollout.StageTime = 20 * time.Second
+		start := func() []*testcluster.Node {
+			return []*testcluster.Node{s.launch("a", cfg), s.launch("b", cfg), s.launch("c", cfg)}
+		}
+
+		added := start()
+		s.awaitUnready(added[0], "is gating")
+		s.Advance(5 * time.Second)
+		s.Kill(append(added, s.old)...)
+
+		s.old = s.launch("old", good("1.0.0"))
+		added = start()
+		s.WaitReady(added...)
+		s.wantStanding(added[0], admin.Approved, "completed")
+	})
+}
+
+func TestReleaseUndoneInItsBakeNeverTurnsReady(t *testing.T) {
+	onSite(t, inMemory, func(s *site) {
+		cfg := good("1.1.0")
+		cfg.Rollout.Bake = time.Hour
+
+		n := s.launch("new", cfg)
+		s.awaitUnready(n, "is baking")
+
+		if _, err := n.Admin().UndoRollout(s.t.Context(), admin.UndoRequest{}); err != nil {
+			s.t.Fatal(err)
+		}
+
+		s.Advance(time.Minute)
+		s.awaitUnready(n, "rollout 2 undid it")
+		s.wantCounters(s.old)
+	})
+}
+
+func TestSingleProbeStopsPassingForARejectedNode(t *testing.T) {
+	onSite(t, onDisk, func(s *site) {
+		s.Kill(s.reject(s.lossy()), s.old)
+
+		bad := s.launch("bad", s.lossy())
+		healthy := func() bool {
+			status, _ := bad.Probe(s.t.Context(), "/healthz")
+
+			return status == http.StatusOK
+		}
+
+		s.Await("the node passes while it seeks its quorum", healthy)
+		s.WaitReady(s.launch("old", good("1.0.0")))
+		s.Await("the node fails", func() bool { return !healthy() })
+
+		if err := s.Stop(bad); err == nil {
+			s.t.Error("a node that was never ready has exited cleanly")
+		}
+	})
+}
