@@ -5,6 +5,7 @@
 //   - state is missing or outdated only if the cluster reports a loss, and only where the manual allows one;
 //   - a release that has failed the gate "answers" (a comparison of behavior) serves nothing, and no
 //     correct release fails it;
+//   - with automatic rollouts, an unapproved release neither runs nor turns ready, and an approved one serves in the end;
 //   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
 //   - service returns without an operator once faults have healed and mistakes are undone.
 //

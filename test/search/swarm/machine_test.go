@@ -208,6 +208,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	w.governMemory(m, &cfg)
 	w.governProcessors(m, r)
 	w.setFailover(m, &cfg)
+	w.automate(r, &cfg)
 
 	if w.adjust != nil {
 		w.adjust(m, r, &cfg)
@@ -400,7 +401,7 @@ func (w *world) ready(m *machine) error {
 
 func (w *world) allReady(group []*machine) error {
 	for _, m := range group {
-		if err := w.ready(m); err != nil && !rightlyRejected(m, err) && !w.outgrown(m, err) && !w.lacksConsent(m, err) {
+		if err := w.ready(m); err != nil && !w.isBarred(m.release) && !rightlyRejected(m, err) && !w.outgrown(m, err) && !w.lacksConsent(m, err) {
 			return err
 		}
 	}

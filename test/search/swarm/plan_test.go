@@ -59,6 +59,8 @@ type release struct {
 	storage storage
 	faulty  bool // its newest conversion fails for accounts that are marked with its serial
 	flaw    flaw // empty in a good release
+
+	automatic bool // it starts its own rollout
 }
 
 func (r release) String() string { return fmt.Sprintf("1.%d.0", r.serial) }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
 	"github.com/segue-cluster/segue/node"
@@ -125,6 +126,10 @@ func accountKind[S any, P interface {
 
 	return node.NewKind(schema.MustDefine[S](name, schema.Version(version), steps(r.release)...), append(options,
 		node.On("post", func(t *node.Turn, s *S, m post) (struct{}, error) {
+			if t.Token() != (segue.Token{}) { // not a copy
+				w.requireRight(r, "a handler")
+			}
+
 			w.consult(t, r)
 			w.compute(r)
 
@@ -241,6 +246,7 @@ func (w *world) activationHook(r *run) node.KindOption {
 			w.violatef("hook", "plain/%s was activated twice on %s", key, r.name)
 		}
 
+		w.requireRight(r, "an activation hook")
 		w.compute(r)
 
 		if key == deadlyKey && w.deadly.Load() {

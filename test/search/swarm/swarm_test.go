@@ -27,7 +27,7 @@ var (
 
 var ownSeeds = []uint64{
 	4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 373, 654, 1439, 1577, 1728, 2168, 2330, 2837, 3068, 3183, 4410, 6159, 777472, 880544,
-	87, 105, 260, 290, 1798555703, 1798556528, 1798556888, 1798558991,
+	87, 105, 260, 290, 1798555703, 1798556528, 1798556888, 1798558991, 20022, 20080, 20104, 20129,
 }
 
 func TestSwarm(t *testing.T) {
@@ -51,7 +51,7 @@ func TestSwarm(t *testing.T) {
 		p = withSuccessors(withFullStop(withFailover(p)))
 		p = withRequiredStore(p)
 		p = withVersions(p) // no step may follow its own, because no later release would keep its schemas
-		p = withCrashLoop(p)
+		p = withStanding(withCrashLoop(p))
 
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
 			continue
@@ -106,6 +106,7 @@ func (w *world) play(s step) {
 	w.mayStrike(1)
 	w.awaitHealed()
 	w.settle()
+	w.auditStanding()
 	w.audit()
 }
 

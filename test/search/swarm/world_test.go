@@ -66,6 +66,7 @@ type world struct {
 	running  atomic.Pointer[[]*run]
 	slow     atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
 	unjammed atomic.Bool                // the abandoned handler of resetHungProcess may return
+	barred   sync.Map                   // the serials of the automatic releases that may run nothing
 	deadly   atomic.Bool                // activating deadlyKey crashes a node
 }
 
