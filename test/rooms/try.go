@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -51,18 +52,11 @@ func try(ctx context.Context, p Platform, second Release) (summary string, err e
 	t := &trial{Platform: p, clients: newClients()}
 	defer t.clients.http.CloseIdleConnections()
 
-	p.Deploy(Release{Version: oldVersion, Fault: None})
-
-	if err := t.until(ctx, "the first release runs", t.hasSettled); err != nil {
+	stop, err := t.begin(ctx)
+	if err != nil {
 		return "", err
 	}
-
-	stop := t.clients.start(ctx)
 	defer stop()
-
-	if err := t.until(ctx, "the clients are active", t.isWarm); err != nil {
-		return "", err
-	}
 
 	outcome, err := t.replace(ctx, second)
 
@@ -76,6 +70,30 @@ func try(ctx context.Context, p Platform, second Release) (summary string, err e
 		return outcome, errors.New("no client has used the feature")
 	}
 
+	return t.audit(ctx, outcome)
+}
+
+// begin deploys the first release, and starts the clients.
+func (t *trial) begin(ctx context.Context) (stop func(), err error) {
+	t.Deploy(Release{Version: oldVersion, Fault: None})
+
+	if err := t.until(ctx, "the first release runs", t.hasSettled); err != nil {
+		return nil, err
+	}
+
+	stop = t.clients.start(ctx)
+
+	if err := t.until(ctx, "the clients are active", t.isWarm); err != nil {
+		stop()
+
+		return nil, err
+	}
+
+	return stop, nil
+}
+
+// audit requires all acknowledged writes, and summarizes the trial. The clients must have stopped.
+func (t *trial) audit(ctx context.Context, outcome string) (summary string, err error) {
 	writes := 0
 	err = t.until(ctx, "every write is in place", func() (err error) {
 		writes, err = t.clients.audit(ctx)
@@ -83,7 +101,7 @@ func try(ctx context.Context, p Platform, second Release) (summary string, err e
 		return err
 	})
 
-	losses, unknown := p.Losses(ctx)
+	losses, unknown := t.Losses(ctx)
 	if len(losses) > 0 {
 		err = errors.Join(err, fmt.Errorf("the cluster reports the losses %+v", losses))
 	}
@@ -110,7 +128,7 @@ func (t *trial) replace(ctx context.Context, second Release) (outcome string, er
 
 	err = t.until(ctx, "the rollout has ended", func() error {
 		all, err := t.Rollouts(ctx)
-		if len(all) > 0 {
+		if len(all) > 0 && isTo(&all[0], second.Version) {
 			ro = all[0]
 		}
 
@@ -145,6 +163,9 @@ func (t *trial) replace(ctx context.Context, second Release) (outcome string, er
 
 	return outcome, t.until(ctx, "the old release has all clients", func() error { return t.clients.connectedTo(oldVersion) })
 }
+
+// isTo reports whether a rollout goes to a version, with any revision of its configuration.
+func isTo(ro *admin.Rollout, version string) bool { return strings.HasPrefix(ro.To, version) }
 
 // until waits for a condition, while the load balancer follows the platform.
 func (t *trial) until(ctx context.Context, condition string, check func() error) error {

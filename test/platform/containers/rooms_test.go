@@ -24,7 +24,13 @@ func TestFaultyRoutes(t *testing.T) {
 	e.run("docker", "import", "dist/systemd.tar", "debian-systemd")
 	(&swarm{engine: e}).start()
 
-	for name, platform := range map[string]func(*engine) rooms.Platform{"swarm": newRoomsStack, "systemd": newRoomsMachine} {
+	for name, platform := range map[string]func(*engine) rooms.Interruptible{"swarm": newRoomsStack, "systemd": newRoomsMachine} {
+		t.Run(name+"/after-failures", func(t *testing.T) {
+			summary, err := rooms.TryAfterFailures(t.Context(), platform(&engine{t: t, root: e.root, env: e.env}))
+			t.Log(summary)
+			fleettest.Must(t, err)
+		})
+
 		for _, fault := range append(rooms.ClientFaults(), rooms.None) {
 			t.Run(name+"/"+string(fault), func(t *testing.T) {
 				summary, err := rooms.Try(t.Context(), platform(&engine{t: t, root: e.root, env: e.env}), fault)
@@ -60,7 +66,7 @@ type roomsStack struct {
 	former, healthy []string // lists of Swarm tasks
 }
 
-func newRoomsStack(e *engine) rooms.Platform {
+func newRoomsStack(e *engine) rooms.Interruptible {
 	s := &roomsStack{swarm: &swarm{engine: e}}
 	s.cli = func(args ...string) (string, error) {
 		if len(s.healthy) == 0 {
@@ -97,15 +103,19 @@ func (s *roomsStack) Poll() (backends []string, settled bool) {
 	return s.gateways(s.healthy), replaced && len(s.healthy) == 3
 }
 
+// Interrupt stops the healthy tasks. Swarm replaces them with tasks of the release that was deployed last.
+func (s *roomsStack) Interrupt() { s.run(append([]string{"docker", "stop"}, s.healthy...)...) }
+
 type roomsMachine struct {
 	*engine
 	cli
 
-	addr            string
-	former, current string // names of systemd units
+	addr    string
+	former  []string // names of systemd units, the serving one first
+	current string
 }
 
-func newRoomsMachine(e *engine) rooms.Platform {
+func newRoomsMachine(e *engine) rooms.Interruptible {
 	e.t.Cleanup(func() { _, _ = e.try("docker", "rm", "--force", "machine") })
 
 	return &roomsMachine{engine: e, addr: bootMachine(e) + ":8081", cli: func(args ...string) (string, error) {
@@ -114,7 +124,11 @@ func newRoomsMachine(e *engine) rooms.Platform {
 }
 
 func (m *roomsMachine) Deploy(r rooms.Release) {
-	m.former, m.current = m.current, "donation@"+r.Version
+	if m.current != "" {
+		m.former = append(m.former, m.current)
+	}
+
+	m.current = "donation@" + r.Version
 	m.run(shell(fmt.Sprintf(`ln -f /usr/local/lib/donation/donation-rooms /usr/local/lib/donation/donation-%[1]s
 		printf '%%s\n' HTTP_ADDR=0.0.0.0:8081 %[2]s >/etc/donation/%[1]s.env
 		systemctl enable --now --no-block donation@%[1]s`, r.Version, strings.Join(r.Env(), " ")))...)
@@ -122,10 +136,12 @@ func (m *roomsMachine) Deploy(r rooms.Release) {
 
 func (m *roomsMachine) Poll() (backends []string, settled bool) {
 	_, err := m.try(shell("systemctl is-active " + m.current)...)
-	if err == nil && m.former != "" {
-		m.run(shell("systemctl disable --now " + m.former)...)
-		m.former = ""
+	if err == nil && len(m.former) > 0 {
+		m.run(shell("systemctl disable --now " + strings.Join(m.former, " "))...)
+		m.former = nil
 	}
 
 	return []string{m.addr}, err == nil
 }
+
+func (m *roomsMachine) Interrupt() { m.run(shell("systemctl restart " + m.former[0])...) }

@@ -3,6 +3,7 @@
 package kubernetes_test
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -32,15 +33,17 @@ func (i *installation) scale(replicas int) {
 // awaitReplacement waits until the given pods are gone, and three others have settled.
 func (i *installation) awaitReplacement(old []pod) {
 	i.t.Helper()
+	i.await("the pods are replaced", func() error { return errors.Join(i.replaced(old), i.settled(first, 3)) })
+}
 
-	i.await("the pods are replaced", func() error {
-		left := where(i.pods(), func(p pod) bool { return slices.ContainsFunc(old, func(o pod) bool { return o.name() == p.name() }) })
-		if len(left) > 0 {
-			return fmt.Errorf("%v remain", left)
-		}
+// replaced returns an error while one of the given pods remains.
+func (i *installation) replaced(old []pod) error {
+	left := where(i.pods(), func(p pod) bool { return slices.ContainsFunc(old, func(o pod) bool { return o.name() == p.name() }) })
+	if len(left) > 0 {
+		return fmt.Errorf("%v remain", left)
+	}
 
-		return i.settled(first, 3)
-	})
+	return nil
 }
 
 // awaitAdvice waits until /readyz and the log of a waiting pod give a kubectl command that contains the words, and

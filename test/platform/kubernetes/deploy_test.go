@@ -131,3 +131,60 @@ func (i *installation) foundIncompatible(release string) error {
 
 	return nil
 }
+
+// The serving pods are deleted beside a rejected release, and then all pods are. Either way, the rejected ones may run first.
+func TestPodsDeletedBesideARejectedRelease(t *testing.T) {
+	t.Parallel()
+
+	i := install(t)
+	tr := i.openCampaigns(func(err error) { t.Error(err) })
+	tr.pause = time.Second // the gates need some calls of each handler in every stage
+	tr.start()
+
+	i.deployBad(erring, func(release string) error { return i.rolloutIs(release, admin.RolledBack) })
+
+	for _, doomed := range []func(pod) bool{func(p pod) bool { return p.release() == first }, func(pod) bool { return true }} {
+		rejected, old := tr.Stats().Rejected, where(i.pods(), doomed)
+
+		i.delete(old)
+		i.deployBad(erring, func(string) error { return i.replaced(old) }) // the upgrade changes nothing
+
+		if n := tr.Stats().Rejected - rejected; n > 0 {
+			t.Errorf("the rejected release has answered %d writes", n)
+		}
+	}
+
+	tr.verify()
+}
+
+// The serving pods are deleted just before a deploy on top of a failed one. They remain the reference for the new release.
+func TestDeployOnTopOfAFailedOne(t *testing.T) {
+	t.Parallel()
+
+	i := install(t)
+	tr := i.openCampaigns(func(err error) { t.Error(err) })
+	tr.pause = time.Second
+	tr.start()
+
+	rolledBack := func(release string) error { return i.rolloutIs(release, admin.RolledBack) }
+
+	i.deployBad(erring, rolledBack)
+	i.delete(i.pods())
+	i.deployBad(miscounting, rolledBack)
+
+	i.upgrade(fixed)
+	i.awaitSettled(fixed)
+	fleettest.Must(t, i.rolloutIs(fixed, admin.Completed))
+	tr.verify()
+}
+
+func (i *installation) delete(pods []pod) {
+	i.t.Helper()
+
+	args := []string{"delete", "pods", "--wait=false"}
+	for _, p := range pods {
+		args = append(args, p.name())
+	}
+
+	i.kubectl(args...)
+}
