@@ -58,7 +58,12 @@ func back(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 	case len(cmds) > 0, waits:
 		return cmds
 	case len(due) > 0:
-		return advance(ro, ownership.Failed, ro.Stage, "no node of release "+ro.From+" is left to roll back to", now)
+		message := "no node of release " + ro.From + " is left to roll back to"
+		if _, automatic := AutomaticOf(ro); automatic && ro.Message != "" { // it says why the release is rejected
+			message += "; " + ro.Message
+		}
+
+		return advance(ro, ownership.Failed, ro.Stage, message, now)
 	case len(open) > 0, p.drained:
 		return nil
 	case len(stuck) > 0:

@@ -22,7 +22,7 @@ func fallback(t *ownership.Table, record *rights.Record) string {
 		return ro.From
 	}
 
-	return record.Approved()
+	return record.Source("")
 }
 
 // isProvisional reports whether a member hosts a release that is on trial or not approved. A keeper runs no application code, so

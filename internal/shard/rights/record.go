@@ -93,8 +93,10 @@ func (r *Record) approve(v notes.Verdict) {
 
 // replace approves the release of v, and supersedes the other approved releases.
 func (r *Record) replace(v notes.Verdict) {
+	own := r.Recorded(v.Release)
+
 	for _, o := range slices.Clone(r.Verdicts) {
-		awaitsShards := o.Allowed && v.Rollout == 0 && o.Since > r.Recorded(v.Release).Since && r.hasHost(o.Release)
+		awaitsShards := o.Allowed && v.Rollout == 0 && own.Standing == admin.Approved && o.Since > own.Since
 
 		if o.Standing == admin.Approved && o.Release != v.Release && !awaitsShards {
 			r.set(notes.Verdict{
@@ -171,11 +173,29 @@ func (r *Record) failure(ro *ownership.Rollout) notes.Verdict {
 	return v
 }
 
-// Found approves the release of a new cluster or of its stored state, unless a release is approved already.
-func (r *Record) Found(release string) {
-	if r.Approved() == "" {
-		r.approve(notes.Verdict{Release: release, Why: "the cluster began with it"})
+// Found approves the release of a new cluster or of its stored state, and rejects those that the store's last cluster has rejected. It
+// does nothing if a release is approved already.
+func (r *Record) Found(release string, rejected []string) {
+	if r.Approved() != "" {
+		return
 	}
+
+	for _, name := range rejected {
+		r.set(notes.Verdict{Release: name, Standing: admin.Rejected, Why: "a former cluster on this store rejected it"})
+	}
+
+	r.approve(notes.Verdict{Release: release, Why: "the cluster began with it"})
+}
+
+// Barred returns the releases whose rejection also applies to a new deployment.
+func (r *Record) Barred() (releases []string) {
+	for _, v := range r.Verdicts {
+		if v.Standing == admin.Rejected && !v.Lapses {
+			releases = append(releases, v.Release)
+		}
+	}
+
+	return releases
 }
 
 // Allow approves a release on an operator's word. The former release stays approved until its last shard has left.
@@ -194,8 +214,10 @@ func (r *Record) Revoke(release string) {
 	}
 }
 
-// Revoked reports whether a verdict is that of [Record.Revoke], the only rejection that no rollout decides.
-func Revoked(v *notes.Verdict) bool { return v.Standing == admin.Rejected && v.Rollout == 0 }
+// Revoked reports whether a verdict is that of [Record.Revoke].
+func Revoked(v *notes.Verdict) bool {
+	return v.Standing == admin.Rejected && v.Rollout == 0 && v.Since > 0
+}
 
 // Note returns the stored note and the value that should replace it. If that value is too large, the releases without hosts are
 // dropped, oldest first, and the rejected ones last.

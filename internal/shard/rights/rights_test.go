@@ -24,7 +24,7 @@ func newCluster() *cluster {
 	c := &cluster{Table: ownership.New()}
 	c.Shards = make([]ownership.Shard, 1)
 
-	return c.join("a").own().amend(func(r *rights.Record) { r.Found("a") })
+	return c.join("a").own().amend(func(r *rights.Record) { r.Found("a", []string{"z"}) })
 }
 
 func write[V any](c *cluster, key notes.Key[V], value V) *cluster {
@@ -131,18 +131,19 @@ func TestRightsOfTheLatestNode(t *testing.T) {
 		cluster *cluster
 		want    string
 	}{
-		"the first release":           {newCluster(), approved},
-		"a new release":               {joined(), unjudged},
-		"a new release that is alone": {joined().own().remove("a"), unjudged},
-		"on trial":                    {joined().roll("a", "b", ownership.Gating, ""), "on_trial, runs"},
-		"rolling back":                {joined().roll("a", "b", ownership.RollingBack, "errors"), "rejected, runs"},
-		"before its first move":       {joined().roll("a", "b"+wiretext.NotStarted, ownership.Progressing, ""), rejected},
-		"rejected, and alone":         {failed().remove("a").join("b").own(), rejected},
-		"rejected before another":     {failed().roll("a", "c", ownership.RolledBack, "errors").join("b"), rejected},
-		"retried":                     {write(failed().store(), notes.Retry.Of(1), notes.Marker{}), unjudged},
-		"interrupted twice":           {withdraw(withdraw(joined())), unjudged},
-		"interrupted three times":     {withdraw(withdraw(withdraw(joined())).store()), rejected},
-		"a crash of all nodes":        {joined().roll("a", "b", ownership.RolledBack, wiretext.Outage), unjudged},
+		"the first release":            {newCluster(), approved},
+		"a new release":                {joined(), unjudged},
+		"a new release that is alone":  {joined().own().remove("a"), unjudged},
+		"on trial":                     {joined().roll("a", "b", ownership.Gating, ""), "on_trial, runs"},
+		"rolling back":                 {joined().roll("a", "b", ownership.RollingBack, "errors"), "rejected, runs"},
+		"before its first move":        {joined().roll("a", "b"+wiretext.NotStarted, ownership.Progressing, ""), rejected},
+		"rejected, and alone":          {failed().remove("a").join("b").own(), rejected},
+		"rejected before another":      {failed().roll("a", "c", ownership.RolledBack, "errors").join("b"), rejected},
+		"rejected by a former cluster": {newCluster().join("z"), rejected},
+		"retried":                      {write(failed().store(), notes.Retry.Of(1), notes.Marker{}), unjudged},
+		"interrupted twice":            {withdraw(withdraw(joined())), unjudged},
+		"interrupted three times":      {withdraw(withdraw(withdraw(joined())).store()), rejected},
+		"a crash of all nodes":         {joined().roll("a", "b", ownership.RolledBack, wiretext.Outage), unjudged},
 
 		"completed":                {completed(), approved},
 		"the replaced release":     {completed().join("a"), superseded},
@@ -155,6 +156,7 @@ func TestRightsOfTheLatestNode(t *testing.T) {
 		"the fallback":             {fellBack().remove("b"), approved},
 
 		"allowed":                  {allowed().join("b"), approved},
+		"allowed, and restarted":   {allowed().remove("b").store().join("b"), approved},
 		"its rival still owns all": {allowed().store().join("a"), approved},
 		"its rival has lost all":   {allowed().own().store().join("a"), superseded},
 		"revoked":                  {allowed().own().store().amend(revoke), rejected},

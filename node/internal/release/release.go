@@ -193,7 +193,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 		c.AddLoop(s.Rollouts.Run)
 		c.AddLoop(func(ctx context.Context) {
 			if c.Lifecycle.Wait(ctx) == nil {
-				s.Approval.Keep(ctx, cfg.Stored.ColdStart.Identify)
+				s.Approval.Keep(ctx, cfg.Stored.ColdStart.Inherited)
 			}
 		})
 	case cfg.ChecksAnswers:

@@ -55,6 +55,8 @@ func onSite(t *testing.T, equip func(*site, *node.Config), test func(*site)) {
 
 func inMemory(*site, *node.Config) {}
 
+func inCheckpoint(s *site, cfg *node.Config) { cfg.DataDir, cfg.Checkpoint = s.dir+"/"+cfg.Name, true }
+
 func onDisk(s *site, cfg *node.Config) {
 	cfg.DataDir, cfg.Durability, cfg.Checkpoint = s.dir+"/"+cfg.Name, node.DurabilityAsync, true
 }
@@ -242,11 +244,7 @@ func TestOverrideSurvivesARestartUntilItIsRevoked(t *testing.T) {
 			s.t.Errorf("revoking no override: %v, want a refusal", err)
 		}
 
-		if _, err := n.Admin().AllowRelease(s.t.Context(), "1.1.0"); err != nil {
-			s.t.Fatal(err)
-		}
-
-		s.WaitReady(n)
+		s.allow(n)
 		s.MustStop(s.old)
 		s.MustStop(n)
 
@@ -337,5 +335,120 @@ func TestSingleProbeStopsPassingForARejectedNode(t *testing.T) {
 		if err := s.Stop(bad); err == nil {
 			s.t.Error("a node that was never ready has exited cleanly")
 		}
+	})
+}
+
+// versioned returns a release with version 2 of the counters, whose hook before_move fails.
+func versioned() node.Config {
+	keep := func(n int64) (int64, error) { return n, nil }
+
+	cfg := releaseOf("1.1.0", schema.MustDefine[counter]("counter", 2, schema.Lens(1, "Changes nothing.", schema.Convert("n", keep, keep))), add)
+	cfg.RolloutHooks.BeforeMove.Func = func(context.Context, admin.HookCall) error { return errBug }
+
+	return cfg
+}
+
+func waitsBriefly(s *site, cfg *node.Config) {
+	onDisk(s, cfg)
+	cfg.SuccessorWait = 5 * time.Second
+}
+
+func TestFixTakesTheStateFromARestartedHolder(t *testing.T) {
+	onSite(t, waitsBriefly, func(s *site) {
+		s.Kill(s.hold())
+		s.launch("bad", s.lossy())
+		s.Advance(30 * time.Second)
+		s.wantCounters(s.launch("fix", good("1.2.0")))
+	})
+}
+
+func TestHolderConvertsBackWhatItHasServed(t *testing.T) {
+	t.Parallel()
+
+	for _, next := range []string{"1.0.0", "1.2.0"} {
+		t.Run(next, func(t *testing.T) {
+			onSite(t, inCheckpoint, func(s *site) {
+				n := s.reject(versioned())
+				s.allow(n)
+				s.MustStop(s.old)
+				s.wantCounters(n)
+
+				if _, err := n.Admin().RevokeRelease(s.t.Context(), "1.1.0"); err != nil {
+					s.t.Fatal(err)
+				}
+
+				s.MustStop(n)
+				s.awaitUnready(s.launch("bad", versioned()), "holds 12 shards")
+				s.wantCounters(s.launch("next", good(next)))
+			})
+		})
+	}
+}
+
+func (s *site) allow(n *testcluster.Node) {
+	s.t.Helper()
+
+	if _, err := n.Admin().AllowRelease(s.t.Context(), n.Name().Release); err != nil {
+		s.t.Fatal(err)
+	}
+
+	s.WaitReady(n)
+}
+
+// The old node's disk is deleted, although the node does not know that. Its mirror has the state, and needs the vote too.
+func TestHolderThatMirrorsGetsTheVote(t *testing.T) {
+	onSite(t, func(s *site, cfg *node.Config) {
+		onDisk(s, cfg)
+		cfg.Mirrors = 1
+	}, func(s *site) {
+		s.reject(s.lossy())
+		s.Advance(5 * time.Second)
+		s.MustStop(s.old)
+		s.wantCounters(s.launch("again", good("1.0.0")))
+	})
+}
+
+func TestRejectionOutlivesTheClusterInASharedStore(t *testing.T) {
+	onSite(t, inDatabase(), func(s *site) {
+		bad := s.reject(s.lossy())
+		s.Advance(time.Second)
+		s.MustStop(bad)
+		s.MustStop(s.old)
+
+		s.awaitUnready(s.launch("first", good("1.1.0")), "a former cluster on this store rejected it")
+		s.wantCounters(s.launch("second", good("1.0.0")))
+	})
+}
+
+func TestLastOldNodeServesUntilTheFirstStageIsJudged(t *testing.T) {
+	onSite(t, onDisk, func(s *site) {
+		cfg := erring("1.1.0", always)
+		cfg.Rollout.Stages, cfg.Rollout.StageTime = []int{50, 100}, 30*time.Second
+
+		n := s.launch("new", cfg)
+		s.awaitUnready(n, "is gating")
+		s.old.Terminate()
+
+		for i := range 20 * counters {
+			ctx, cancel := context.WithTimeout(s.t.Context(), 50*time.Millisecond)
+			_, _ = node.Ask[counter](ctx, n.Node, address(i), "add", none{}) // the gate counts the failures
+
+			cancel()
+			s.Advance(20 * time.Millisecond)
+		}
+
+		s.Advance(time.Minute)
+		s.wantStanding(n, admin.Rejected, "errors")
+	})
+}
+
+func TestCheckpointIsSampledBeforeAnApproval(t *testing.T) {
+	onSite(t, inCheckpoint, func(s *site) {
+		s.MustStop(s.old)
+
+		unfit := s.launch("old", incompatible("2.0.0"))
+		s.awaitUnready(unfit, "24 of 24 sampled processes of kind counter")
+		s.MustStop(unfit)
+		s.wantCounters(s.launch("old", good("1.0.0")))
 	})
 }

@@ -89,7 +89,7 @@ func (c *Content) Recycle(r *handoff.Record, encoding []byte) {
 //
 // While [Kind].Held reports true, it decodes no record, and fails with [ErrHeld].
 func (c *Content) Load() error {
-	if c.Is(Parked) && c.kind != nil && c.kind.Held != nil && c.kind.Held() {
+	if c.Is(Parked) && c.kind.held() {
 		return cmp.Or(c.park(), ErrHeld)
 	}
 

@@ -47,6 +47,8 @@ func (x *Codec) Encode(c *Content, to Audience, env Envelope) (Image, error) {
 		to = Opaque()
 	}
 
+	c.loadIfNewer(to)
+
 	if env.Lost || !c.Divides(to) || !c.needsChunks(to) {
 		root, err := x.EncodeRecord(c, to, env)
 
@@ -153,7 +155,17 @@ func (c *Content) loadFor(to Audience) error {
 		return nil
 	}
 
+	c.loadIfNewer(to)
+
 	return c.Load()
+}
+
+// loadIfNewer decodes even a held record if it is too new for the audience. This release has then served it, and only it can convert
+// it back. [Content.Load] reports any failure.
+func (c *Content) loadIfNewer(to Audience) {
+	if r := c.Undecoded(); r != nil && c.kind.held() && schema.Version(r.Schema) > to.Version(c.kind.State) {
+		_ = c.load()
+	}
 }
 
 // addState fills the record of b with the state, residue, outbox and notes.

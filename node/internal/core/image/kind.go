@@ -58,6 +58,8 @@ func (k *Kind) message(name string) Message {
 	return k.Messages[name]
 }
 
+func (k *Kind) held() bool { return k != nil && k.Held != nil && k.Held() }
+
 // HasContainers reports whether the kind is known and its state has containers.
 func (k *Kind) HasContainers() bool { return k != nil && k.Layout != nil }
 

@@ -30,6 +30,7 @@ type State struct {
 
 	AwaitsSuccessor atomic.Bool // the drain does not give up for lack of a host
 	LastHost        atomic.Bool // the node awaits a successor and no other host stays, so clients have no alternative
+	Reference       atomic.Bool // the node drains, but serves on so that a new release can be compared with it
 
 	driver atomic.Pointer[handoff.Driver]
 }

@@ -17,6 +17,9 @@ import (
 
 var _ autorollout.Backend = (*Backend)(nil)
 
+// CheckHeld implements [autorollout.Backend].
+func (b *Backend) CheckHeld(ctx context.Context) (string, error) { return b.Preflight.CheckHeld(ctx) }
+
 // StartAutomatic implements [autorollout.Backend].
 func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failure string) error {
 	if failure != "" {

@@ -159,9 +159,9 @@ func (h *Checker) leased() error {
 	return nil
 }
 
-// takesClients fails for a draining node, unless it is waiting for a successor as one of the last hosts.
+// takesClients fails for a draining node, unless it is waiting for a successor or a verdict as one of the last hosts.
 func (h *Checker) takesClients() error {
-	if h.Lifecycle.LastHost.Load() {
+	if h.Lifecycle.LastHost.Load() || h.Lifecycle.Reference.Load() {
 		return nil
 	}
 

@@ -1,6 +1,7 @@
 package shutdown
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 )
@@ -26,15 +28,7 @@ var errOnlyHolders = fmt.Errorf("the other hosts run a release that is not appro
 
 // Heirs returns the nodes to which this one hands its state if it drains now.
 func (dr *Drainer) Heirs() ownership.Heirs {
-	if heirs := dr.heirs.Load(); heirs != nil {
-		return *heirs
-	}
-
-	if dr.SuccessorWait > 0 {
-		return ownership.ApprovedHeirs
-	}
-
-	return ownership.ServingHeirs
+	return *cmp.Or(dr.heirs.Load(), new(ownership.ApprovedHeirs))
 }
 
 // lasts reports whether the node's state outlives it without a handover.
@@ -47,40 +41,50 @@ func (dr *Drainer) lasts() bool {
 	return dr.DataDir != "" && dr.SuccessorWait == 0 && (stored || dr.KeepState)
 }
 
-// chooseHeirs lowers the node's demands once no approved host is left to wait for. A release on trial comes next. One that would only
-// hold the state gets it if that release may yet pass, if the state would otherwise be lost, or if the other hosts have no room in time.
-// It returns errOnlyHolders if the state should stay on the node's disk instead, and nil when ctx is done.
+// chooseHeirs lowers the node's demands once no approved host is left to wait for. The node first serves as the reference for a release
+// that awaits a verdict. A release that would only hold the state gets it if that release may yet pass, if the state would otherwise
+// be lost, or if the other hosts have no room in time. It returns errOnlyHolders if the state should stay on the node's disk instead,
+// and nil when ctx is done.
 func (dr *Drainer) chooseHeirs(ctx context.Context) error {
 	limit := handlerWaitOf(ctx) / 2
 	began, accompanied := time.Now(), time.Now()
 
-	for clock.Pause(ctx, successorPoll) {
-		if dr.Lifecycle.AwaitsSuccessor.Load() {
-			continue
-		}
+	defer dr.Lifecycle.Reference.Store(false)
 
-		heirs := ownership.ServingHeirs
-		serving, holding, candidates := dr.survey()
+	for wait := time.Duration(0); clock.Pause(ctx, wait); wait = successorPoll {
+		heirs, others := ownership.ServingHeirs, dr.survey()
+		reference := others.unjudged && !others.approved && time.Since(began) < min(verdictWait, limit)
 
 		switch {
-		case serving && (time.Since(began) < limit || dr.DataDir != ""), !holding:
+		case reference, dr.Lifecycle.AwaitsSuccessor.Load():
+			heirs = ownership.ApprovedHeirs
+		case others.serving && (time.Since(began) < limit || dr.DataDir != ""), !others.holding:
 			accompanied = time.Now()
-		case candidates && time.Since(began) < min(verdictWait, limit):
-		case candidates, !dr.lasts():
+		case others.unjudged, !dr.lasts():
 			heirs = ownership.AnyHeirs
 		case time.Since(accompanied) > heirWait:
+			dr.Log.WarnContext(ctx, "the other hosts are not approved; keep this node's data directory, and start it again")
+
 			return errOnlyHolders
 		}
 
 		dr.heirs.Store(&heirs)
+		dr.Lifecycle.Reference.Store(reference)
 	}
 
 	return nil
 }
 
-// survey reports which other hosts stay: some that may serve, some that would only hold state, and among those some that still await
-// their verdict. A node that has no state left needs none of them.
-func (dr *Drainer) survey() (serving, holding, candidates bool) {
+// A company says which other hosts stay.
+type company struct {
+	approved bool // some that need no verdict
+	serving  bool // some that may serve, if only on trial
+	holding  bool // some that would only hold state
+	unjudged bool // some that await their rehearsal, or the gates of their first stage
+}
+
+// survey returns the company of this node. A node that has no state left needs none.
+func (dr *Drainer) survey() (c company) {
 	profiles := dr.Cluster.Restricted()
 
 	dr.Cluster.Table(func(t *ownership.Table) {
@@ -89,18 +93,25 @@ func (dr *Drainer) survey() (serving, holding, candidates bool) {
 		}
 
 		record := rights.Read(t)
+		ro, active := t.Active()
+		firstStage := active && ro.Stage == 0 && ro.From == dr.Name.Release && rollout.Judged(ro) && len(ro.Gates) > 0
 
 		for _, id := range placement.Eligible(t, func(m *ownership.Member) bool { return m.Node != dr.Cluster.ID() }) {
 			m, p := t.Members[id], profiles[id]
-			own := record.Of(&m)
-			holder := own.Heir == ownership.AnyHeirs && m.Release != dr.Name.Release
 
-			serving, holding = serving || !holder, holding || holder
-			candidates = candidates || (holder && own.Standing == admin.Unjudged && p.Rejected == "" && p.Incompatible == "")
+			switch own := record.Of(&m); {
+			case own.Heir == ownership.ApprovedHeirs || m.Release == dr.Name.Release:
+				c.approved, c.serving = true, true
+			case own.Heir == ownership.ServingHeirs:
+				c.serving, c.unjudged = true, c.unjudged || firstStage
+			default:
+				c.holding = true
+				c.unjudged = c.unjudged || (own.Standing == admin.Unjudged && p.Rejected == "" && p.Incompatible == "")
+			}
 		}
 	})
 
-	return serving, holding, candidates
+	return c
 }
 
 // successorWait returns for how long a drain with the deadline of ctx does not give up for lack of a host. A node

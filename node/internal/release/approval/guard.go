@@ -40,11 +40,12 @@ type Guard struct {
 
 // Follow applies the node's rights in a table. The data plane calls it before it acts on that table, from one goroutine at a time.
 func (g *Guard) Follow(t *ownership.Table) {
-	if !g.Automatic && !notes.Releases.Read(t).Found {
-		return
+	self := t.Members[g.Cluster.ID()]
+	if g.Automatic != rights.Automatic(t, &self) || (!g.Automatic && !notes.Releases.Read(t).Found) {
+		return // the node is about to renew its declaration, or has no standing to obey
 	}
 
-	self, record := t.Members[g.Cluster.ID()], rights.Read(t)
+	record := rights.Read(t)
 	own := record.Of(&self)
 
 	g.Readiness.Allow(own.Allowed)

@@ -47,28 +47,38 @@ func (g *Guard) amend(ctx context.Context, change func(*rights.Record) error) er
 }
 
 // Keep stores the record whenever it has changed, until ctx is done: the history keeps only some rollouts, and the owners of
-// shards change. It also renews the node's note [notes.Automatic], which the table may evict. The function first returns the
-// release to approve in a new cluster.
-func (g *Guard) Keep(ctx context.Context, first func(context.Context) (string, error)) {
-	var declaration notes.Note[notes.Marker]
+// shards change. It also renews the node's note [notes.Automatic], which the table may evict. The function inherited returns
+// the verdicts with which a new cluster begins.
+func (g *Guard) Keep(ctx context.Context, inherited func(context.Context) (approved string, rejected []string, err error)) {
+	var (
+		declaration notes.Note[notes.Marker]
+		founded     bool
+	)
 
 	due := func(t *ownership.Table) bool {
 		record := rights.Read(t)
 		self, member := t.Members[g.Cluster.ID()]
 		declaration = notes.Automatic.Of(self.Start).Read(t)
+		founded = record.Approved() != ""
 
-		return member && (record.Approved() == "" || record.Stale() || !declaration.Found)
+		return member && (!founded || record.Stale() || !declaration.Found)
 	}
 
 	for g.Cluster.Until(ctx, due) == nil {
-		release, err := first(ctx)
-		if err == nil {
-			_, err = declaration.Update(ctx, g.Cluster, notes.Marker{})
+		_, err := declaration.Update(ctx, g.Cluster, notes.Marker{})
+
+		var (
+			approved string
+			rejected []string
+		)
+
+		if err == nil && !founded {
+			approved, rejected, err = inherited(ctx)
 		}
 
 		if err == nil {
 			err = g.amend(ctx, func(record *rights.Record) error {
-				record.Found(release)
+				record.Found(approved, rejected)
 
 				return nil
 			})

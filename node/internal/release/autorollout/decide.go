@@ -263,6 +263,10 @@ func (v *View) alone(ro *ownership.Rollout, record *rights.Record, stageTime tim
 		return hold(Wait, "rollout %d: release %s is not running; observing this release alone for %v", ro.Revision, ro.From, stageTime)
 	}
 
+	if unserved, holder := record.Unserved(); unserved > 0 {
+		return hold(Wait, "rollout %d: waiting for the state that release %s holds", ro.Revision, holder)
+	}
+
 	if ro.Phase == ownership.Gating {
 		return Decision{Action: NextStage}
 	}

@@ -37,6 +37,8 @@ const (
 type Backend interface {
 	// RehearseRollout also compares behavior if the rollout has the gate "answers".
 	RehearseRollout(ctx context.Context, r rollout.Request, progress func(admin.Rehearsal)) (admin.Rehearsal, error)
+	// CheckHeld returns why the release cannot read the state that this node holds, or "".
+	CheckHeld(ctx context.Context) (reason string, err error)
 	// StartAutomatic starts a rollout, or records it as rolled back if failure is not empty.
 	StartAutomatic(ctx context.Context, r rollout.Request, failure string) error
 	// Advance proposes the command that decide derives from the table, unless it reports done.
@@ -245,21 +247,25 @@ func (d *Driver) start(ctx context.Context) error {
 
 	d.view(func(t *ownership.Table) { req, next = d.request(t), t.NextRevision() })
 
-	// From is set only if no old node is running. There is no rehearsal then: the readiness check has decoded a
-	// sample of the processes instead.
+	// From is set only if no old node is running. A sample of the processes then replaces the rehearsal.
 	from := req.From
 
 	if d.rehearsal.request != req.ID {
 		d.rehearsal = rehearsal{request: req.ID}
 	}
 
-	if req.Undoes == 0 && from == "" && !d.rehearsal.passed {
-		var err error
+	var err error
 
+	switch {
+	case req.Undoes != 0, d.rehearsal.passed:
+	case from != "":
+		failure, err = d.Backend.CheckHeld(ctx)
+	default:
 		failure, err = d.rehearse(ctx, req)
-		if err != nil {
-			return err
-		}
+	}
+
+	if err != nil {
+		return err
 	}
 
 	// A rehearsal takes time: nodes may have joined, or another rollout may have started.

@@ -92,6 +92,8 @@ func aloneRequest(t *ownership.Table, release, source string, p Policy) rollout.
 		r = Request(t, release, p)
 		r.Stages = p.Stages
 		r.Reason += approval.NotCompared + "release " + source + " did not answer"
+	default:
+		r.Reason += approval.NotCompared + "release " + source + " was stopped"
 	}
 
 	r.From = source

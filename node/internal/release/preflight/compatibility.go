@@ -46,9 +46,9 @@ type Compatibility struct {
 
 // ColdStart guards state that another build stored before all its nodes stopped.
 type ColdStart interface {
-	// Identify returns the release that last served the stored state, or else this one.
-	Identify(ctx context.Context) (release string, err error)
-	// Check calls Identify, and returns why this release cannot read the state, or "".
+	// Inherited returns the release that last served the stored state, or else this one, and the releases that were rejected.
+	Inherited(ctx context.Context) (approved string, rejected []string, err error)
+	// Check returns why this release cannot read the state, or "".
 	Check(ctx context.Context) (reason string, err error)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // Limits of a rehearsal.
@@ -125,8 +126,10 @@ func (x *rehearser) open(ctx context.Context) {
 	}
 
 	list, here := x.svc.Peers.ManifestsOf(ctx, x.to.Node)
-	if here == nil && !x.svc.Host.Holding() {
-		here = x.svc.Host.Negotiate(x.to, list)
+	if here == nil {
+		if refusal := x.svc.Host.Negotiate(x.to, list); !x.svc.Host.Holding() { // a holder can pass its records on unread
+			here = refusal
+		}
 	}
 
 	requests.Wait()
@@ -292,7 +295,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: failureOf(addr, c.Altered)}
 
-	if !x.svc.Host.Holding() && (x.converts[addr.Kind] || (x.svc.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record))) {
+	if x.needsConversion(addr, c) {
 		if f := x.convert(addr, &c.Record, &out); f != nil {
 			x.fail(k, f)
 
@@ -311,6 +314,16 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 	}
 
 	return out, true, err
+}
+
+// needsConversion reports whether a copy would be converted before it leaves this node.
+func (x *rehearser) needsConversion(addr segue.Address, c *host.Inspection) bool {
+	to := x.svc.Images.Peer(x.to)
+	if k := x.svc.Kinds[addr.Kind]; x.svc.Host.Holding() {
+		return k != nil && schema.Version(c.Record.Schema) > to.Version(k.State)
+	}
+
+	return x.converts[addr.Kind] || (to.Legacy() && wire.MayHaveZones(c.Sealed.Bytes))
 }
 
 // convert converts a record to the other node's older version and back. This node does both, because only the

@@ -3,7 +3,8 @@
 // compatibility check and its rollout.
 //
 // The cluster therefore records which build (a release name and a digest of its schemas) is in service. It does so
-// in a note, and also in a shared store, in case the cluster forms anew without its Raft log. A node of another
+// in a note, and also in a shared store, in case the cluster forms anew without its Raft log; the store also lists the rejected releases.
+// A node of another
 // build loads nothing from the store until it has successfully decoded a sample of the stored processes and an
 // automatic rollout, if configured, has run its before_move hook.
 package coldstart

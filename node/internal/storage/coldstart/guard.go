@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,10 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -111,6 +114,17 @@ func (g *Guard) Identify(ctx context.Context) (release string, _ error) {
 	return previous.Release(), nil
 }
 
+// Inherited returns the verdicts with which a new cluster begins: the release of [Guard.Identify], and those that the store lists as
+// rejected.
+func (g *Guard) Inherited(ctx context.Context) (approved string, rejected []string, err error) {
+	approved, err = g.Identify(ctx)
+	if err == nil && g.Store != nil {
+		rejected, err = g.Store.Rejected(ctx)
+	}
+
+	return approved, rejected, err
+}
+
 // Check returns why this release cannot read the stored state of another build, "" if it can.
 func (g *Guard) Check(ctx context.Context) (reason string, err error) {
 	if _, err := g.Identify(ctx); err != nil || !g.holds() || g.Store == nil {
@@ -155,47 +169,61 @@ func (g *Guard) Run(ctx context.Context) {
 
 	g.lift()
 
-	for g.Cluster.Until(ctx, g.inService) == nil {
-		if err := g.record(ctx); err != nil {
-			g.Log.DebugContext(ctx, "failed to record the build in service; will retry", "err", err)
-			clock.Pause(ctx, retryInterval)
-		} else if g.Cluster.Until(ctx, g.othersOwn) != nil {
-			return
+	var recorded, due *service
+
+	changed := func(t *ownership.Table) bool {
+		due = g.serviceIn(t)
+		if due == nil {
+			recorded = nil
 		}
 
-		if ctx.Err() != nil {
-			return
+		return due != nil && (recorded == nil || !slices.Equal(due.rejected, recorded.rejected))
+	}
+
+	for g.Cluster.Until(ctx, changed) == nil && ctx.Err() == nil {
+		if err := g.record(ctx, due.rejected); err != nil {
+			g.Log.DebugContext(ctx, "failed to record the build in service; will retry", "err", err)
+			clock.Pause(ctx, retryInterval)
+		} else {
+			recorded = due
 		}
 	}
 }
 
-// rollsOut reports whether a rollout to this release has started, which implies that any before_move hook has
-// succeeded.
+// rollsOut reports whether a rollout has started, which implies that any before_move hook has succeeded. It must go to this release,
+// or need the state that this node only holds.
 func (g *Guard) rollsOut() (started bool) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		ro, active := t.Active()
-		started = active && ro.To == g.Release && !ro.Back()
+		started = active && !ro.Back() && !rollout.Rejected(ro) && (ro.To == g.Release || rights.Holders(t)[g.Cluster.ID()])
 	})
 
 	return started
 }
 
-func (g *Guard) inService(t *ownership.Table) bool {
-	_, rolling := t.Active()
+// A service is what the store must know while this release is in service.
+type service struct{ rejected []string }
 
-	return !rolling && !g.othersOwn(t) && rights.Read(t).Approved() == g.Release
+// serviceIn returns nil unless this release is approved and owns all shards.
+func (g *Guard) serviceIn(t *ownership.Table) *service {
+	if _, rolling := t.Active(); rolling || slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return t.Members[s.Owner].Release != g.Release
+	}) {
+		return nil
+	}
+
+	record := rights.Read(t)
+	if record.Recorded(g.Release).Standing != admin.Approved {
+		return nil
+	}
+
+	return &service{record.Barred()}
 }
 
-func (g *Guard) othersOwn(t *ownership.Table) bool {
-	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-		return cmp.Or(t.Members[s.Owner].Release, g.Release) != g.Release
-	})
-}
-
-// record writes this build to the store and to the note.
-func (g *Guard) record(ctx context.Context) error {
+// record writes this build to the store and to the note, and the rejected releases to the store.
+func (g *Guard) record(ctx context.Context, rejected []string) error {
 	if g.Store != nil {
-		if err := g.Store.SetBuild(ctx, string(g.own)); err != nil {
+		if err := errors.Join(g.Store.SetRejected(ctx, rejected), g.Store.SetBuild(ctx, string(g.own))); err != nil {
 			return fmt.Errorf("store: %w", err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -13,6 +14,9 @@ import (
 
 // buildKey is the key, in a shared store's metadata, that names the build that last served its processes.
 const buildKey = "b"
+
+// rejectedKey is the key, in a shared store's metadata, that lists rejected releases, one on each line. Segue 0.6.0 ignores it.
+const rejectedKey = "r"
 
 // awaitVerified returns once the store is known to be the cluster's, or with the reason why it is not.
 func (w *Writer) awaitVerified(ctx context.Context) error {
@@ -29,7 +33,26 @@ func (w *Writer) awaitVerified(ctx context.Context) error {
 
 // Build returns the value of the last [Writer.SetBuild] of any cluster, or "". An embedded store
 // has none, because it never outlives its cluster.
-func (w *Writer) Build(ctx context.Context) (string, error) {
+func (w *Writer) Build(ctx context.Context) (string, error) { return w.meta(ctx, buildKey) }
+
+// SetBuild records the build that serves the processes of a shared store.
+func (w *Writer) SetBuild(ctx context.Context, build string) error {
+	return w.setMeta(ctx, buildKey, build)
+}
+
+// Rejected is like [Writer.Build] for [Writer.SetRejected].
+func (w *Writer) Rejected(ctx context.Context) ([]string, error) {
+	text, err := w.meta(ctx, rejectedKey)
+
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), err
+}
+
+// SetRejected records the releases that must not serve the processes of a shared store.
+func (w *Writer) SetRejected(ctx context.Context, releases []string) error {
+	return w.setMeta(ctx, rejectedKey, strings.Join(releases, "\n"))
+}
+
+func (w *Writer) meta(ctx context.Context, key string) (string, error) {
 	if !w.shared() {
 		return "", nil
 	}
@@ -38,7 +61,7 @@ func (w *Writer) Build(ctx context.Context) (string, error) {
 		return "", err
 	}
 
-	value, err := boundedReader{w.Store}.Get(ctx, metaShard, []byte(buildKey))
+	value, err := boundedReader{w.Store}.Get(ctx, metaShard, []byte(key))
 	if _, damaged := errors.AsType[*store.DamagedError](err); damaged || errors.Is(err, store.ErrNotFound) {
 		return "", nil
 	}
@@ -46,16 +69,15 @@ func (w *Writer) Build(ctx context.Context) (string, error) {
 	return string(value), err
 }
 
-// SetBuild records the build that serves the processes of a shared store.
-func (w *Writer) SetBuild(ctx context.Context, build string) error {
-	if stored, err := w.Build(ctx); err != nil || stored == build || !w.shared() {
+func (w *Writer) setMeta(ctx context.Context, key, value string) error {
+	if stored, err := w.meta(ctx, key); err != nil || stored == value || !w.shared() {
 		return err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 
-	return w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: []store.Op{store.Put([]byte(buildKey), []byte(build))}}})
+	return w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: []store.Op{store.Put([]byte(key), []byte(value))}}})
 }
 
 // EachStored reads a shard without loading it, and visits the record of each undamaged process.

@@ -31,6 +31,7 @@ import (
 //	g                              the highest generation; see [FirstGeneration]
 //	i CLUSTER INCARNATION          written by each node that tries to make a shared store the cluster's
 //	n NODE                         the incarnations of a node that have used the store
+//	r                              the rejected releases; see [Writer.Rejected]
 //	w CLUSTER INCARNATION [COMMIT] the last commit number, or [position]; in a shared store, in shards above metaShard
 //
 // Numbers are big-endian: 2 bytes for PART, otherwise 8.
