@@ -8,7 +8,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -37,8 +36,8 @@ func (c *Cluster) Remaining() (members, hosts int) {
 
 			heir := c.cfg.Heirs == nil || record.Of(&m).Heir >= c.cfg.Heirs() || m.Release == c.cfg.Name.Release
 
-			// If only this node's disk has the state, its restart must not depend on the votes of nodes that may be deleted.
-			if heir || c.cfg.Storage == ownership.StorageShared || membership.Needed(t, id) {
+			// If this node's disk keeps the state, its restart must not depend on the votes of nodes that may be deleted.
+			if heir || c.cfg.Storage == ownership.StorageShared {
 				members++
 			}
 

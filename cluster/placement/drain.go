@@ -48,7 +48,7 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 	cmds := append(d.commands(), passParked(t, node)...)
 	spare := mirrorHosts(t)
 
-	return append(cmds, Unmirror(t, func(s *ownership.Shard) bool { return s.Mirror.Node == node && !replaceable(t, s, spare) })...)
+	return append(cmds, Unmirror(heirs, func(s *ownership.Shard) bool { return s.Mirror.Node == node && !replaceable(t, s, spare) })...)
 }
 
 // drain gathers the moves off one node.

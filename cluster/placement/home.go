@@ -63,7 +63,10 @@ func homes(t *ownership.Table, record *rights.Record) []segue.NodeID {
 		m := t.Members[id]
 		p, reported := t.Profiles[id]
 
-		return !reported || p.Declines() || p.Incompatible != "" || (p.Unchecked && record.Of(&m).Ready)
+		// An approved node of Segue 0.6.0 stays unchecked for as long as another release owns the shards.
+		checking := p.Unchecked && record.Of(&m).Ready && (rights.Automatic(t, &m) || record.Approved() != m.Release)
+
+		return !reported || p.Declines() || p.Incompatible != "" || checking
 	})
 }
 
@@ -83,6 +86,13 @@ func bestStanding(t *ownership.Table, record *rights.Record, hosts []segue.NodeI
 	}
 
 	return best
+}
+
+// OnlyHolders reports whether every host that stays, if there is any, would only hold state.
+func OnlyHolders(t *ownership.Table) bool {
+	holders := rights.Holders(t)
+
+	return len(Eligible(t, func(m *ownership.Member) bool { return !holders[m.Node] })) == 0
 }
 
 // heirsOf returns a view of t whose only hosts are those that a draining node accepts. Once it accepts any, it prefers a holder to

@@ -46,6 +46,10 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 			continue
 		}
 
+		if stopsWithoutHeir(t, s.Owner) {
+			continue
+		}
+
 		var to segue.NodeID
 		if wanted {
 			to = mirrorOf(t, s, hosts, load)
@@ -65,6 +69,12 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 	}
 
 	return append(cmds, Unmirror(t, func(s *ownership.Shard) bool { return ends[s] })...)
+}
+
+// stopsWithoutHeir reports whether a node drains, and accepts none of the hosts that stay. Its mirrors then remain where they are, as
+// at a stop of all nodes.
+func stopsWithoutHeir(t *ownership.Table, node segue.NodeID) bool {
+	return t.Members[node].Draining && t.Profiles[node].Heirs != ownership.AnyHeirs && OnlyHolders(t)
 }
 
 // distrustHolders returns a view of t in which the nodes that may not serve are unchecked, even if they were ready before.

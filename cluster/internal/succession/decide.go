@@ -124,8 +124,8 @@ func (d *decider) succeed(o *orphan) {
 		// run.
 	case new(d.ev.Members[heir]).mayHaveEnded() && (!ended || d.ownerCopy(o) != absent):
 		// Wait. The heir may have ended too, and after a takeover the owner's copy could no longer be proved current.
-	case !ended && d.ev.Members[o.Owner].Withdrawn && len(placement.Eligible(d.t, placement.Any)) == 0:
-		// Wait. The heir is stopping too, and a takeover would end the mirror and leave one copy.
+	case !ended && d.ev.Members[o.Owner].Withdrawn && placement.OnlyHolders(d.t):
+		// Wait. The heir is stopping too or would not serve, and a takeover would end the mirror and leave one copy.
 	case d.storeHasMore(o, heir):
 		d.Blocked = append(d.Blocked, o.id)
 	default:

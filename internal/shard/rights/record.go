@@ -37,7 +37,8 @@ func Read(t *ownership.Table) *Record {
 
 	for i, v := range r.Verdicts {
 		if failed := v.Standing == admin.Rejected || v.Standing == admin.Unjudged; failed && r.retried(&v) {
-			r.Verdicts[i] = notes.Verdict{Release: v.Release, Standing: admin.Unjudged, Why: fmt.Sprintf("rollout %d was retried", v.Rollout)}
+			r.Verdicts[i] = unjudged(v.Release)
+			r.Verdicts[i].Why = fmt.Sprintf("rollout %d was retried", v.Rollout)
 		}
 	}
 
@@ -66,7 +67,7 @@ func unjudged(release string) notes.Verdict {
 	return notes.Verdict{Release: release, Standing: admin.Unjudged, Why: "it has not passed a rollout"}
 }
 
-// Approved returns the release that was approved last, or "" in a new cluster.
+// Approved returns the release that was approved last, or "".
 func (r *Record) Approved() string { return r.latest(admin.Approved) }
 
 func (r *Record) latest(standing admin.Standing) string {
@@ -113,7 +114,10 @@ func (r *Record) replace(v notes.Verdict) {
 func (r *Record) apply(ro *ownership.Rollout) {
 	returns := r.Returns(ro)
 	r.Through = ro.Revision
-	r.approve(notes.Verdict{Release: ro.From, Why: fmt.Sprintf("it served before rollout %d", ro.Revision), Since: ro.Since})
+
+	if !r.onlyHeld(ro.From) {
+		r.approve(notes.Verdict{Release: ro.From, Why: fmt.Sprintf("it served before rollout %d", ro.Revision), Since: ro.Since})
+	}
 
 	if ro.Phase != ownership.Completed {
 		r.set(r.failure(ro))
@@ -123,9 +127,21 @@ func (r *Record) apply(ro *ownership.Rollout) {
 
 	r.replace(notes.Verdict{Release: ro.To, Why: fmt.Sprintf("rollout %d completed", ro.Revision), Rollout: ro.Revision, Since: ro.Since})
 
-	if returns {
+	if returns && r.Recorded(ro.From).Standing != admin.Rejected {
 		r.set(undone(ro))
 	}
+}
+
+// onlyHeld reports whether the source of a rollout had no right to serve. Segue 0.6.0 takes any owner of shards for the source.
+func (r *Record) onlyHeld(release string) bool {
+	switch v := r.Recorded(release); {
+	case v.Standing == admin.Approved, v.Standing == admin.Superseded:
+		return false
+	case v.Standing == admin.Rejected && !v.Lapses:
+		return true
+	}
+
+	return r.anyHost(release, func(m *ownership.Member) bool { return Automatic(r.t, m) })
 }
 
 // Returns reports whether a rollout goes back to the release that its source has replaced.
@@ -150,7 +166,7 @@ func (r *Record) failure(ro *ownership.Rollout) notes.Verdict {
 	v := notes.Verdict{Release: release, Standing: admin.Rejected, Rollout: ro.Revision, Since: ro.Since}
 
 	switch withdrawn := wiretext.IsNoNodeLeft(ro.Message, ro.To) && ro.Ledger.Restarts == 0; {
-	case before.Standing == admin.Approved && (unstarted || before.Since >= ro.Since):
+	case before.Standing == admin.Approved && (unstarted || before.Since >= ro.Since || r.onlyHeld(ro.From)):
 		return before
 	case unstarted:
 		v.Why = fmt.Sprintf("it failed the checks of rollout %d", ro.Revision)
@@ -174,9 +190,9 @@ func (r *Record) failure(ro *ownership.Rollout) notes.Verdict {
 }
 
 // Found approves the release of a new cluster or of its stored state, and rejects those that the store's last cluster has rejected. It
-// does nothing if a release is approved already.
+// does nothing once the cluster is [Record.Founded].
 func (r *Record) Found(release string, rejected []string) {
-	if r.Approved() != "" {
+	if r.Founded() {
 		return
 	}
 
@@ -186,6 +202,9 @@ func (r *Record) Found(release string, rejected []string) {
 
 	r.approve(notes.Verdict{Release: release, Why: "the cluster began with it"})
 }
+
+// Founded reports whether the record has a verdict.
+func (r *Record) Founded() bool { return len(r.Verdicts) > 0 }
 
 // Barred returns the releases whose rejection also applies to a new deployment.
 func (r *Record) Barred() (releases []string) {
@@ -241,9 +260,10 @@ func (r *Record) Note() (stored notes.Note[notes.Record], value notes.Record) {
 
 // Stale reports whether the stored note lacks something that the record has.
 func (r *Record) Stale() bool {
-	stored, value := r.Note()
+	_, value := r.Note()
+	stored := &r.stored.Value
 
-	return value.Through != stored.Value.Through || value.Build != stored.Value.Build || !slices.Equal(value.Verdicts, stored.Value.Verdicts)
+	return value.Through != stored.Through || value.Build != stored.Build || !slices.Equal(value.Verdicts, stored.Verdicts)
 }
 
 func (r *Record) hasHost(release string) bool {

@@ -64,7 +64,7 @@ func (r *Record) fallBack(newer *notes.Verdict, older notes.Verdict) {
 
 	v := notes.Verdict{Release: newer.Release, Standing: admin.Unjudged, Why: "its nodes were stopped, or all nodes crashed"}
 	if r.Deployed(newer.Release) && Survives(r.t, older.Release, newer.Since) {
-		v.Standing, v.Rollout, v.Lapses = admin.Rejected, newer.Rollout, true
+		v = notes.Verdict{Release: newer.Release, Standing: admin.Rejected, Rollout: newer.Rollout, Lapses: true}
 		v.Why = fmt.Sprintf("it crashed after rollout %d, and its shards failed over to release %s", newer.Rollout, older.Release)
 	}
 

@@ -58,7 +58,8 @@ func inMemory(*site, *node.Config) {}
 func inCheckpoint(s *site, cfg *node.Config) { cfg.DataDir, cfg.Checkpoint = s.dir+"/"+cfg.Name, true }
 
 func onDisk(s *site, cfg *node.Config) {
-	cfg.DataDir, cfg.Durability, cfg.Checkpoint = s.dir+"/"+cfg.Name, node.DurabilityAsync, true
+	inCheckpoint(s, cfg)
+	cfg.Durability = node.DurabilityAsync
 }
 
 func inDatabase() func(*site, *node.Config) {
@@ -69,7 +70,8 @@ func inDatabase() func(*site, *node.Config) {
 			database = memstore.New(memstore.Config{Shared: true})
 		}
 
-		cfg.DataDir, cfg.Durability, cfg.Store = s.dir+"/"+cfg.Name, node.DurabilitySync, database.Open()
+		cfg.DataDir = s.dir + "/" + cfg.Name
+		cfg.Durability, cfg.Store = node.DurabilitySync, database.Open()
 	}
 }
 
@@ -213,13 +215,6 @@ func TestFixTakesTheStateFromAHolder(t *testing.T) {
 			node.On("add", func(*node.Turn, *noted, none) (counter, error) { return counter{}, nil }),
 			node.Query("get", func(_ *node.Turn, c *noted, _ none) (counter, error) { return counter{c.N}, nil }))}
 		s.wantCounters(s.launch("fix", fix))
-	})
-}
-
-func TestLastingDiskKeepsTheStateAndTheVote(t *testing.T) {
-	onSite(t, onDisk, func(s *site) {
-		s.Kill(s.hold())
-		s.wantCounters(s.launch("old", good("1.0.0")))
 	})
 }
 
@@ -395,17 +390,44 @@ func (s *site) allow(n *testcluster.Node) {
 	s.WaitReady(n)
 }
 
-// The old node's disk is deleted, although the node does not know that. Its mirror has the state, and needs the vote too.
-func TestHolderThatMirrorsGetsTheVote(t *testing.T) {
-	onSite(t, func(s *site, cfg *node.Config) {
-		onDisk(s, cfg)
-		cfg.Mirrors = 1
-	}, func(s *site) {
-		s.reject(s.lossy())
-		s.Advance(5 * time.Second)
-		s.MustStop(s.old)
-		s.wantCounters(s.launch("again", good("1.0.0")))
-	})
+// The rejected node is deleted while the others are stopped. It must not have got their shards, as a mirror, or their votes.
+func TestStopOnLastingDisksDoesNotDependOnARejectedNode(t *testing.T) {
+	t.Parallel()
+
+	for _, names := range [][]string{{"old"}, {"old", "second", "third"}} {
+		t.Run(fmt.Sprint(len(names), " nodes"), func(t *testing.T) {
+			onSite(t, func(s *site, cfg *node.Config) {
+				onDisk(s, cfg)
+				cfg.Mirrors = 1
+			}, func(s *site) {
+				nodes := []*testcluster.Node{s.old}
+				for _, name := range names[1:] {
+					nodes = append(nodes, s.launch(name, good("1.0.0")))
+				}
+
+				s.Advance(10 * time.Second)
+				bad := s.reject(s.lossy())
+				s.Advance(5 * time.Second)
+
+				for _, n := range nodes {
+					n.Terminate()
+				}
+
+				for _, n := range nodes {
+					s.MustStop(n)
+				}
+
+				s.Kill(bad)
+
+				for i, name := range names {
+					nodes[i] = s.launch(name, good("1.0.0"))
+				}
+
+				s.Advance(time.Minute)
+				s.wantCounters(nodes[0])
+			})
+		})
+	}
 }
 
 func TestRejectionOutlivesTheClusterInASharedStore(t *testing.T) {

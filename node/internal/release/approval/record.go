@@ -59,7 +59,7 @@ func (g *Guard) Keep(ctx context.Context, inherited func(context.Context) (appro
 		record := rights.Read(t)
 		self, member := t.Members[g.Cluster.ID()]
 		declaration = notes.Automatic.Of(self.Start).Read(t)
-		founded = record.Approved() != ""
+		founded = record.Founded()
 
 		return member && (!founded || record.Stale() || !declaration.Found)
 	}

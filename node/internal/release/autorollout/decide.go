@@ -179,7 +179,7 @@ func (v *View) awaits(record *rights.Record, source string) string {
 	case !expected(v.Table, record, source):
 		return ""
 	case v.Policy.RequireData:
-		return fmt.Sprintf("release %s is not running, and --rollout-require-data needs it; start it, or continue with: %s", source, override)
+		return fmt.Sprintf("--rollout-require-data needs release %s, which is down; start it, or continue with: %s", source, override)
 	case v.Unchanged < patience:
 		return fmt.Sprintf("waiting up to %v for release %s to return; to continue at once: %s", patience, source, override)
 	}

@@ -73,7 +73,7 @@ func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Contex
 		case len(c.Kinds) == 0, checkpointed != 0 && !c.Approval.Automatic:
 			c.Readiness.Open()
 		case c.Lifecycle.Wait(ctx) != nil:
-		case c.Approval.Automatic && c.Cluster.Until(ctx, func(t *ownership.Table) bool { return rights.Read(t).Approved() != "" }) != nil:
+		case c.Approval.Automatic && c.Cluster.Until(ctx, func(t *ownership.Table) bool { return rights.Read(t).Founded() }) != nil:
 		case checkpointed == 0:
 			c.Readiness.Run(ctx, c.Cluster.ID(), c, c.Review)
 		default:

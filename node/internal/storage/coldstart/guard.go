@@ -146,7 +146,9 @@ func (g *Guard) attended(previous notes.BuildID) bool {
 	return slices.ContainsFunc(g.Cluster.Members(), func(m membership.Member) bool {
 		running := m.Hosting && !m.Fenced && (m.Gossip == gossip.StatusAlive || m.Gossip == gossip.StatusLeaving)
 
-		return running && m.Release != g.Release && (m.Release == previous.Release() || (m.Release == source && !profiles[m.Node].Unproven()))
+		serves := m.Release == source && !profiles[m.Node].Unproven()
+
+		return running && m.Release != g.Release && (m.Release == previous.Release() || serves)
 	})
 }
 
