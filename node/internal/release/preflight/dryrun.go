@@ -95,14 +95,14 @@ func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer, held bool)
 		return DryRunResult{Parked: true}
 	}
 
+	if held {
+		return DryRunResult{Failure: failureOf(addr, images.Check(addr, r))}
+	}
+
 	for _, t := range r.Timers {
 		if err := k.CheckTimer(t); err != nil {
 			return DryRunResult{Failure: failureOf(addr, err)}
 		}
-	}
-
-	if held {
-		return DryRunResult{Failure: failureOf(addr, images.Check(addr, r))}
 	}
 
 	back, err := images.Transcode(addr, r, images.Peer(source))
