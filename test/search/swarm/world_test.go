@@ -21,6 +21,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -45,6 +46,7 @@ type world struct {
 	jitter  *rand.Rand // for decisions whose number depends on timing
 
 	machines    []*machine
+	consulted   *machine // has answered the latest request with the progress of a rehearsal
 	provisioned int
 	releases    int
 	database    *memstore.Disk
@@ -223,7 +225,14 @@ func (w *world) aside(timeout time.Duration, request func(context.Context) error
 func (w *world) ask(request func(context.Context, *admin.Client, admin.Status) error) error {
 	errs := []error{errors.New("no node sees a leader")}
 
-	for _, m := range shuffled(w.jitter, w.machines) {
+	order := shuffled(w.jitter, w.machines)
+	if slices.Contains(order, w.consulted) { // like the CLI; every other node would start a rehearsal of its own
+		order = slices.Insert(without(order, w.consulted), 0, w.consulted)
+	}
+
+	w.consulted = nil
+
+	for _, m := range order {
 		if m.run == nil || m.run.stopping || m.isolated || m.misconfigure != nil {
 			continue
 		}
@@ -240,6 +249,10 @@ func (w *world) ask(request func(context.Context, *admin.Client, admin.Status) e
 
 			return request(ctx, client, status)
 		})
+		if err != nil && strings.Contains(err.Error(), wiretext.WaitingForAnswers) {
+			w.consulted = m
+		}
+
 		if answered {
 			return err
 		}
