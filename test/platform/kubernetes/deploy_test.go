@@ -157,7 +157,8 @@ func TestPodsDeletedBesideARejectedRelease(t *testing.T) {
 	tr.verify()
 }
 
-// The serving pods are deleted just before a deploy on top of a failed one. They remain the reference for the new release.
+// All pods are deleted just before a deploy on top of a failed one. Kubernetes then removes their unready replacements, so the
+// terminating pods are the only reference for the new release.
 func TestDeployOnTopOfAFailedOne(t *testing.T) {
 	t.Parallel()
 
@@ -166,11 +167,10 @@ func TestDeployOnTopOfAFailedOne(t *testing.T) {
 	tr.pause = time.Second
 	tr.start()
 
-	rolledBack := func(release string) error { return i.rolloutIs(release, admin.RolledBack) }
-
-	i.deployBad(erring, rolledBack)
+	i.deployBad(erring, func(release string) error { return i.rolloutIs(release, admin.RolledBack) })
 	i.delete(i.pods())
-	i.deployBad(miscounting, rolledBack)
+	i.upgrade(miscounting)
+	i.awaitFailure(exitRejected, `rejected: .*release 1\.3\.1.*answers`)
 
 	i.upgrade(fixed)
 	i.awaitSettled(fixed)
