@@ -76,3 +76,15 @@ func TestPlotsFollowTheGates(t *testing.T) {
 		t.Errorf("a plot contradicts its gate:\n%s", text)
 	}
 }
+
+func TestReleaseShowsItsStanding(t *testing.T) {
+	t.Parallel()
+
+	c := apitest.Example(time.Now())
+	c.Status.Releases[1].Standing, c.Status.Releases[1].DecidedBy = admin.Rejected, "rollout 2 turned back: <img>"
+
+	page, _ := get(t, c, "/")
+	if text := words(t, page); !strings.Contains(text, "rejected : rollout 2 turned back: <img>") {
+		t.Errorf("the page lacks the standing:\n%s", text)
+	}
+}

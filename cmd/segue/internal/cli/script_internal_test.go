@@ -148,6 +148,10 @@ func edits() map[string]func(c *apitest.Cluster) {
 			c.Status.Tolerates = 0
 			c.Status.Reasons = []string{"no leader for 14s: 1 of 3 voters is reachable, 2 are needed"}
 		},
+		"judged": func(c *apitest.Cluster) {
+			c.Status.Releases[1].Standing, c.Status.Releases[1].DecidedBy = admin.OnTrial, "rollout 2"
+			c.Members[3].Standing, c.Members[3].DecidedBy = admin.OnTrial, "rollout 2"
+		},
 		"completed":    phase(admin.Completed),
 		"progressing":  phase(admin.Progressing),
 		"paused":       phase(admin.Paused),

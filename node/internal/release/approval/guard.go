@@ -59,7 +59,7 @@ func (g *Guard) Follow(t *ownership.Table) {
 		g.withhold(why)
 	}
 
-	if before := g.shards.Swap(int64(shards)); before == 0 && shards > 0 {
+	if before := g.shards.Swap(int64(shards)); before == 0 && shards > 0 && record.Founded() {
 		g.Log.Warn("this node holds state that its release may not serve", "reason", why)
 	}
 

@@ -287,7 +287,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 		return out, false, nil //nolint:nilerr // x.fail has recorded the error, and the rehearsal continues
 	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Images.Peer(x.to).Restarts(addr.Kind),
-		c.Parked && x.converts[addr.Kind] && !holding, // this node would have to convert it but cannot read it; the target still might
+		c.Parked && x.converts[addr.Kind] && !holding,                     // this node would have to convert it but cannot read it; the target still might
 		holding && len(c.Record.Piece) > 0 && !x.svc.holders()[x.to.Node]: // Segue 0.6.0 would take the packed record for changed
 		k.Skipped++
 
