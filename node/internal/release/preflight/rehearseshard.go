@@ -275,7 +275,7 @@ func (x *rehearser) reportOf(addr segue.Address) *kindReport {
 // prepareCopy is [rehearser.prepare] after the attempt to copy.
 func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out rehearsed, ok bool, err error) {
 	addr, c := attempt.addr, attempt.copied
-	k, holding := x.reportOf(addr), x.svc.Host.Holding()
+	k := x.reportOf(addr)
 
 	switch {
 	case ctx.Err() != nil:
@@ -286,9 +286,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		x.fail(k, failureOf(addr, c.Unencodable))
 
 		return out, false, nil //nolint:nilerr // x.fail has recorded the error, and the rehearsal continues
-	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Images.Peer(x.to).Restarts(addr.Kind),
-		c.Parked && x.converts[addr.Kind] && !holding,                     // this node would have to convert it but cannot read it; the target still might
-		holding && len(c.Record.Piece) > 0 && !x.svc.holders()[x.to.Node]: // Segue 0.6.0 would take the packed record for changed
+	case !x.rehearsable(addr, c):
 		k.Skipped++
 
 		return out, false, nil
@@ -315,6 +313,18 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 	}
 
 	return out, true, err
+}
+
+// rehearsable reports whether a dry run of a copy would say anything about the other release.
+func (x *rehearser) rehearsable(addr segue.Address, c *host.Inspection) bool {
+	switch {
+	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Images.Peer(x.to).Restarts(addr.Kind):
+		return false
+	case x.svc.Host.Holding(): // Segue 0.6.0 would take a packed record for changed
+		return len(c.Record.Piece) == 0 || x.svc.holders()[x.to.Node]
+	}
+
+	return !c.Parked || !x.converts[addr.Kind] // this node would have to convert it but cannot read it; the target still might
 }
 
 // needsConversion reports whether a copy would be converted before it leaves this node.
