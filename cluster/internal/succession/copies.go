@@ -79,6 +79,15 @@ func (d *decider) mirrorIsBetter(o *orphan) bool {
 	return described && mirrored.Better(own)
 }
 
+// stopsWithWorseCopy reports whether the former mirror is draining, and has described a copy that is no better than the owner's. Its
+// drain waits for the owner to resume, so the owner must not wait for it.
+func (d *decider) stopsWithWorseCopy(o *orphan) bool {
+	known := d.ev.Members[o.known.FormerMirror]
+	_, described := known.Offer.Standings[o.id]
+
+	return described && known.Heard && d.t.Members[o.known.FormerMirror].Draining && d.mirrorCopy(o) == announced && !d.mirrorIsBetter(o)
+}
+
 // mayBeOutdone reports whether the owner's offer must wait for that of a former mirror with the given prospect. If the
 // owner's copy is known to lack writes and the mirror's is not partial, it waits as long as the mirror may return. A
 // final copy never waits. Any other waits up to ReleaseWait, for a mirror that has just restarted or, if the copy is

@@ -240,3 +240,20 @@ func TestWithdrawnHostGetsNoLostShard(t *testing.T) {
 		wantTransfers(t, "one host has withdrawn", w.table, ev, w.reassign(other, processes))
 	}
 }
+
+// A former mirror that is stopped just after its restart waits for the owner to resume.
+func TestOwnerDoesNotWaitForADrainingMirrorWithAWorseCopy(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(storedPair)
+	w.back(partner, owner)
+	w.apply(ownership.Drain{Node: partner, Inc: w.inc(partner), On: true})
+
+	ev := w.evidence()
+	describe(ev, owner, &coverage.Standing{Position: coverage.Position{Epoch: 5, Writes: 9}})
+	describe(ev, partner, &coverage.Standing{Position: coverage.Position{Epoch: 5, Writes: 9}})
+	wantTransfers(t, "an equal copy", w.table, ev, w.reassign(owner, 0))
+
+	describe(ev, partner, &coverage.Standing{Position: coverage.Position{Epoch: 5, Writes: 10}})
+	wantTransfers(t, "a better copy", w.table, ev)
+}

@@ -152,6 +152,9 @@ func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
 // reassign finds an owner for a shard that no node has in memory. Of two copies on disk, it takes the better.
 func (d *decider) reassign(o *orphan) {
 	own, mirrored := d.ownerCopy(o), d.mirrorCopy(o)
+	if own == offered && d.stopsWithWorseCopy(o) {
+		mirrored = offered
+	}
 
 	switch {
 	case own == offered && d.mayBeOutdone(o, mirrored):
