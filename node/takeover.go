@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/takeover"
@@ -18,6 +19,9 @@ import (
 
 // readyEvery is how often a starting node checks whether it is ready.
 const readyEvery = 50 * time.Millisecond
+
+// standAsideEvery is how often a node with a failed release gives up its turn. Two such nodes take turns at that rate.
+const standAsideEvery = 5 * time.Second
 
 // canaryReadyTimeout is how long a newer node may take to become ready with Config.AutoRollout, where it must
 // first pass a rollout.
@@ -145,31 +149,48 @@ func (n *Node) Listen(ctx context.Context, addr string) (net.Listener, error) {
 // takeOver takes the HTTP ports from the older node as soon as this node can serve, and later passes them to a
 // newer node. While the newer node runs, this node stays ready to take them back.
 func (n *Node) takeOver(ctx context.Context) error {
-	// Wait for readiness only while an older node serves the ports. A newer node can take over only once this node
-	// has called sockets.Run, so a node that never becomes ready would otherwise block all its successors.
-	for n.sockets.Older() && !n.serves() {
-		if !clock.Pause(ctx, readyEvery) {
-			return nil
-		}
+	err := n.awaitServing(ctx)
+	if ctx.Err() != nil {
+		return nil
 	}
 
 	if n.onlyOlder && !n.sockets.Older() && !n.cluster.Joined() {
 		return errOlderEnded
 	}
 
-	for ctx.Err() == nil {
-		if err := n.sockets.Run(ctx); err != nil {
-			n.log.ErrorContext(ctx, "listener takeover failed; draining", "err", err)
+	for err == nil && ctx.Err() == nil {
+		err = n.sockets.Run(ctx)
+	}
 
-			// The node may own shards by now, so it must not end before it has handed them off.
-			n.stopMu.Lock()
-			leave := n.leave
-			n.stopMu.Unlock()
+	if err != nil {
+		n.log.ErrorContext(ctx, "listener takeover failed; draining", "err", err)
 
-			leave()
-			<-n.closing
+		// The node may own shards by now, so it must not end before it has handed them off.
+		n.stopMu.Lock()
+		leave := n.leave
+		n.stopMu.Unlock()
 
-			return err
+		leave()
+		<-n.closing
+	}
+
+	return err
+}
+
+// awaitServing waits until this node can serve, or the older node has exited. Only then can a newer node take over from this one. A
+// node whose release has failed its checks lets other nodes go first, so that it blocks no fix.
+func (n *Node) awaitServing(ctx context.Context) error {
+	for turn := time.Now(); n.sockets.Older() && !n.serves() && clock.Pause(ctx, readyEvery); {
+		var profile ownership.Profile
+
+		n.core.Readiness.Describe(&profile)
+
+		if (profile.Rejected != "" || profile.Incompatible != "") && time.Since(turn) >= standAsideEvery {
+			if err := n.sockets.StandAside(ctx); err != nil {
+				return err
+			}
+
+			turn = time.Now()
 		}
 	}
 

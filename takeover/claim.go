@@ -31,6 +31,11 @@ func (s *Sockets) claim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
 
+	return s.awaitTurn(ctx)
+}
+
+// awaitTurn is claim without a time limit.
+func (s *Sockets) awaitTurn(ctx context.Context) error {
 	for {
 		if done, err := s.try(ctx); done || err != nil {
 			return err

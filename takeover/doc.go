@@ -14,7 +14,7 @@
 //     that crashes or times out before that has no effect.
 //   - If the newest process exits for any reason, the previous one can reclaim the sockets by
 //     calling Run again.
-//   - Concurrent takeovers are serialized.
+//   - Concurrent takeovers are serialized. [Sockets.StandAside] lets the others go first.
 //
 // At least one live process holds the sockets at all times. When Run returns, the old server
 // knows every connection that its process accepted. Only processes of the same user can get

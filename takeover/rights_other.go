@@ -24,6 +24,8 @@ func closeFDs([]int) {}
 
 func ended(syscall.Conn) bool { return true }
 
+func hasCaller(syscall.Conn) bool { return false }
+
 func sameUser(*net.UnixConn) error { return errors.ErrUnsupported }
 
 func lockDirectory(string) (io.Closer, bool, error) { return nil, false, errors.ErrUnsupported }

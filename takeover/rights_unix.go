@@ -103,6 +103,21 @@ func ended(c syscall.Conn) bool {
 	return gone
 }
 
+// hasCaller reports whether a connection waits to be accepted by a listener.
+func hasCaller(ln syscall.Conn) (waits bool) {
+	raw, err := ln.SyscallConn()
+	if err != nil {
+		return false
+	}
+
+	_ = raw.Control(func(fd uintptr) { // if Control fails, waits stays false
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		waits = err == nil && n > 0
+	})
+
+	return waits
+}
+
 // sameUser returns an error unless the peer runs as the same user as this process.
 func sameUser(conn *net.UnixConn) error {
 	raw, err := conn.SyscallConn()

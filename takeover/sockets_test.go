@@ -177,6 +177,52 @@ func TestLateNewcomer(t *testing.T) {
 	}
 }
 
+// A process that stands aside lets a later one take over, and can then take over from that one.
+func TestStandAside(t *testing.T) {
+	t.Parallel()
+
+	cfg := takeover.Config{Path: socketPath(t)}
+	old := open(t, cfg)
+	dropped, kept := listen(t, old, "tcp", "127.0.0.1:0"), listen(t, old, "unix", socketPath(t))
+	oldReplaced := run(t.Context(), old)
+
+	stuck := open(t, cfg)
+	stuckListener := listen(t, stuck, "unix", kept.Addr().String())
+	aside := make(chan error, 1)
+
+	go func() {
+		var err error
+		for err == nil && !old.Replaced() && t.Context().Err() == nil {
+			time.Sleep(time.Millisecond)
+
+			err = stuck.StandAside(t.Context())
+		}
+
+		aside <- err
+	}()
+
+	// The fix does not use the first socket, so the second has another position in its offer.
+	fix := open(t, cfg)
+	listen(t, fix, "unix", kept.Addr().String())
+	fixReplaced := run(t.Context(), fix)
+
+	if err := errors.Join(await(t, "the fix takes over", oldReplaced), await(t, "the next turn", aside), dropped.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	run(t.Context(), stuck)
+
+	if err := await(t, "the process that stood aside takes over", fixReplaced); err != nil {
+		t.Fatal(err)
+	}
+
+	dial(t, kept)
+
+	if err := await(t, "it accepts", accepted(stuckListener)); err != "" {
+		t.Error(err)
+	}
+}
+
 // The process keeps serving after invalid connections to the control socket.
 func TestStrangers(t *testing.T) {
 	t.Parallel()

@@ -62,7 +62,7 @@ func (c Config) Validate() error {
 }
 
 // Sockets holds one process's references to the service's listening sockets. Its methods,
-// except Run and Close, may be called concurrently.
+// except Run, StandAside and Close, may be called concurrently.
 type Sockets struct {
 	cfg     Config
 	log     *slog.Logger
