@@ -84,8 +84,9 @@ func (d *decider) mirrorIsBetter(o *orphan) bool {
 func (d *decider) stopsWithWorseCopy(o *orphan) bool {
 	known := d.ev.Members[o.known.FormerMirror]
 	_, described := known.Offer.Standings[o.id]
+	reported := described && known.Heard && known.Offer.Inc != Unknown
 
-	return described && known.Heard && d.t.Members[o.known.FormerMirror].Draining && d.mirrorCopy(o) == announced && !d.mirrorIsBetter(o)
+	return reported && d.t.Members[o.known.FormerMirror].Draining && d.mirrorCopy(o) == announced && !d.mirrorIsBetter(o)
 }
 
 // mayBeOutdone reports whether the owner's offer must wait for that of a former mirror with the given prospect. If the
