@@ -68,7 +68,7 @@ var (
 	// Automatic is set before a node with automatic rollouts joins. Such a node serves only with an approval. Segue 0.6.0
 	// ignores it.
 	Automatic = PerStart[Marker]{declare(
-		Spec{Key: "automatic/{start}", Owner: "cluster", Versioning: Once, Eviction: WithIncarnations}, markerCodec("automatic"))}
+		Spec{Key: "automatic/{start}", Owner: "cluster", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("automatic"))}
 
 	// Webhook holds which node posts the cluster's alerts to the webhook URL, and how far it has got.
 	Webhook = single(declare(

@@ -53,12 +53,12 @@ func (r *Record) followService() {
 }
 
 // fallBack approves a release again, because all shards have returned to it from the one that replaced it. That is no verdict on the
-// latter while one of its nodes has survived, as after a partition, or while the older release is being stopped.
+// latter while one of its nodes has survived and none has restarted, as after a partition, or while the older release is being stopped.
 func (r *Record) fallBack(newer *notes.Verdict, older notes.Verdict) {
 	stays := func(m *ownership.Member) bool { return !m.Fenced && !m.Draining }
-	survives := func(m *ownership.Member) bool { return stays(m) && !notes.JoinedOnTrial(r.t, m, newer.Rollout) }
+	restarted := func(m *ownership.Member) bool { return stays(m) && notes.JoinedOnTrial(r.t, m, newer.Rollout) }
 
-	if r.anyHost(newer.Release, survives) || !r.anyHost(older.Release, stays) {
+	if (r.anyHost(newer.Release, stays) && !r.anyHost(newer.Release, restarted)) || !r.anyHost(older.Release, stays) {
 		return
 	}
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -53,6 +54,7 @@ func (g *Guard) Keep(ctx context.Context, inherited func(context.Context) (appro
 	var (
 		declaration notes.Note[notes.Marker]
 		founded     bool
+		renew       = g.declaredEarly()
 	)
 
 	due := func(t *ownership.Table) bool {
@@ -61,16 +63,20 @@ func (g *Guard) Keep(ctx context.Context, inherited func(context.Context) (appro
 		declaration = notes.Automatic.Of(self.Start).Read(t)
 		founded = record.Founded()
 
-		return member && (!founded || record.Stale() || !declaration.Found)
+		return member && (!founded || record.Stale() || !declaration.Found || renew)
 	}
 
 	for g.Cluster.Until(ctx, due) == nil {
-		_, err := declaration.Update(ctx, g.Cluster, notes.Marker{})
-
 		var (
 			approved string
 			rejected []string
+			err      error
 		)
+
+		if renew || !declaration.Found {
+			_, err = declaration.Update(ctx, g.Cluster, notes.Marker{})
+			renew = renew && err != nil
+		}
 
 		if err == nil && !founded {
 			approved, rejected, err = inherited(ctx)
@@ -92,6 +98,17 @@ func (g *Guard) Keep(ctx context.Context, inherited func(context.Context) (appro
 			return
 		}
 	}
+}
+
+// declaredEarly reports whether the node has joined in an extended trial that began after its note [notes.Automatic]. The note must
+// then be written again, because its position tells a restart in the trial from a survivor.
+func (g *Guard) declaredEarly() (early bool) {
+	g.Cluster.Table(func(t *ownership.Table) {
+		ro, extended := placement.ExtendedTrial(t)
+		early = extended && !notes.JoinedOnTrial(t, new(t.Members[g.Cluster.ID()]), ro.Revision)
+	})
+
+	return early
 }
 
 // Allow approves a release, and waives its checks.

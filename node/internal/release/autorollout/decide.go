@@ -120,14 +120,8 @@ func (v *View) failingOver(release string) bool {
 		return false
 	}
 
-	survives := slices.ContainsFunc(placement.Eligible(t, placement.OfRelease(release)), func(id segue.NodeID) bool {
-		m := t.Members[id]
-
-		return !m.Suspended && !notes.JoinedOnTrial(t, &m, ro.Revision)
-	})
-
 	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return !t.Live(s.Owner, s.OwnerInc) && s.Mirror.Session != 0 }) ||
-		(placement.FailedOver(t, ro) == len(t.Shards) && rollout.CanFallBack(t, ro) && !survives)
+		(placement.FailedOver(t, ro) == len(t.Shards) && rollout.CanFallBack(t, ro))
 }
 
 // wayBack returns the command by which an operator returns to a replaced release.
