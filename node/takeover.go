@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -20,9 +21,6 @@ import (
 // readyEvery is how often a starting node checks whether it is ready.
 const readyEvery = 50 * time.Millisecond
 
-// standAsideEvery is how often a node with a failed release gives up its turn. Two such nodes take turns at that rate.
-const standAsideEvery = 5 * time.Second
-
 // canaryReadyTimeout is how long a newer node may take to become ready with Config.AutoRollout, where it must
 // first pass a rollout.
 const canaryReadyTimeout = time.Hour
@@ -32,7 +30,8 @@ const canaryReadyTimeout = time.Hour
 var errOlderEnded = errors.New("the node being taken over exited before this node joined; restart this node")
 
 // inherit obtains the sockets of an older node on this machine, and adds that node as a seed. The older node keeps
-// its gossip and data ports until it exits, so this node binds free ports if its own would conflict.
+// its gossip and data ports until it exits, and so does a node of a failed release. This node binds free ports if its
+// own would conflict.
 func (n *Node) inherit() error {
 	if n.cfg.Takeover == "" {
 		return nil
@@ -58,10 +57,10 @@ func (n *Node) inherit() error {
 	}
 
 	_, port, _ := net.SplitHostPort(older) // on failure, the empty port conflicts with nothing
-	if host, own, err := net.SplitHostPort(n.cfg.Bind); err == nil && own == port {
+	if host, own, err := net.SplitHostPort(n.cfg.Bind); err == nil && (own == port || inUse(n.cfg.Bind)) {
 		advertised, mapped := splitAdvertise(n.cfg.Advertise)
 		if (mapped != "" && mapped != own) || n.cfg.AdvertiseDataPort != 0 {
-			return fmt.Errorf("takeover: the older node has port %s, and the advertised ports would lead to it; "+
+			return fmt.Errorf("takeover: another node has port %s, and the advertised ports would lead to it; "+
 				"give this node its own --bind and --advertise", own)
 		}
 
@@ -78,6 +77,16 @@ func (n *Node) inherit() error {
 	n.cfg.Expect, n.cfg.FormAgain = 0, 0
 
 	return nil
+}
+
+// inUse reports whether another program listens on a TCP address.
+func inUse(addr string) bool {
+	ln, err := net.Listen("tcp", addr) //nolint:noctx // it is closed at once
+	if err == nil {
+		_ = ln.Close()
+	}
+
+	return errors.Is(err, syscall.EADDRINUSE)
 }
 
 // splitAdvertise splits Config.Advertise. The port is "" if the bound one applies.
@@ -180,17 +189,26 @@ func (n *Node) takeOver(ctx context.Context) error {
 // awaitServing waits until this node can serve, or the older node has exited. Only then can a newer node take over from this one. A
 // node whose release has failed its checks lets other nodes go first, so that it blocks no fix.
 func (n *Node) awaitServing(ctx context.Context) error {
-	for turn := time.Now(); n.sockets.Older() && !n.serves() && clock.Pause(ctx, readyEvery); {
+	for failed := false; n.sockets.Older(); {
 		var profile ownership.Profile
 
 		n.core.Readiness.Describe(&profile)
 
-		if (profile.Rejected != "" || profile.Incompatible != "") && time.Since(turn) >= standAsideEvery {
+		// A release that an operator allows after its failure may have been overtaken by its fix.
+		unfit := ((profile.Rejected != "" || profile.Incompatible != "") && !n.serves()) || (failed && n.release.Approval.Overtaken())
+		failed = failed || unfit
+
+		switch {
+		case unfit:
 			if err := n.sockets.StandAside(ctx); err != nil {
 				return err
 			}
+		case n.serves():
+			return nil
+		}
 
-			turn = time.Now()
+		if !clock.Pause(ctx, readyEvery) {
+			break
 		}
 	}
 

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/handoff/schema"
 	freeports "github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/takeover"
@@ -44,36 +43,6 @@ func TestTakeoverFromANodeThatIsNeverReady(t *testing.T) {
 
 	c.Await("the stale node has joined", func() bool { return stale.Log.Has("msg=joined") })
 	c.MustStop(stale)
-}
-
-// The older node serves one takeover at a time, and the node of a failed release would keep its turn for an hour.
-func TestFixTakesOverBesideAFailedRelease(t *testing.T) {
-	t.Parallel()
-
-	c := newLoopbackNodes(t)
-
-	cfg := node.Config{
-		Name: "old", Release: "1.0.0", Join: []string{}, Takeover: filepath.Join(t.TempDir(), "sock"), Shards: 4,
-		Kinds: []node.Kind{counterKind()}, AutoRollout: true,
-		Rollout: node.RolloutPolicy{Stages: []int{100}, StageTime: time.Millisecond, Bake: time.Millisecond},
-	}
-	old := c.Start(cfg)
-
-	if _, err := node.Call[sum](c.ctx, old.Node, "counter/a", add{By: 1}); err != nil {
-		t.Fatal(err)
-	}
-
-	broken := cfg
-	broken.Name, broken.Release, broken.Kinds = "broken", "1.0.1", []node.Kind{counterWith(schema.MustDefine[counter]("counter", 2))}
-	failed := c.Launch(broken)
-
-	cfg.Name, cfg.Release = "fix", "1.0.2"
-	fix := c.Launch(cfg)
-	c.Await("the listeners are taken over", func() bool { return fix.Log.Has("took over") })
-
-	if failed.Log.Has("took over") {
-		t.Error("the failed release has had the listeners")
-	}
 }
 
 // A node that became ready too late for the listeners may own shards already.

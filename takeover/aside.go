@@ -5,15 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 )
 
-// StandAside gives this process's turn to those that wait in [New], and waits until it is this one's turn again or ctx is done. It
-// returns at once if none waits. A process that keeps running although it does not expect to become ready calls it repeatedly,
-// because it would otherwise block all other takeovers for [Config].ReadyTimeout.
+// minTurn is how long a process keeps the turn that it has waited for again. Two processes that stand aside alternate at that rate.
+const minTurn = 5 * time.Second
+
+// StandAside gives this process's turn to those that wait in [New], and waits until it is this one's turn again or ctx is done. If
+// the old process has exited, it lets a still older one reclaim the sockets. Otherwise it returns at once.
+//
+// A process that keeps running although it does not expect to become ready should call it several times a second. It would otherwise
+// block all other takeovers for [Config].ReadyTimeout.
 //
 // Call it only before [Sockets.Run]. After an error, or if ctx is done, only Close may follow.
 func (s *Sockets) StandAside(ctx context.Context) error {
-	if !s.Older() || !hasCaller(s.control) {
+	if !s.Older() {
+		return nil
+	}
+
+	if inTheWay := ended(s.older) || (time.Since(s.resumed) >= minTurn && hasCaller(s.control)); !inTheWay {
 		return nil
 	}
 
@@ -63,5 +73,5 @@ func (s *Sockets) resumeWith(next *Sockets) {
 
 	_ = closeAll(next.inherited) // duplicates, or sockets that this process does not use
 	s.control, s.older = next.control, next.older
-	s.elders = next.elders
+	s.elders, s.resumed = next.elders, time.Now()
 }

@@ -71,6 +71,8 @@ type Sockets struct {
 	older *net.UnixConn // the connection to the process that passed the sockets, or nil
 	note  string
 
+	resumed time.Time // when StandAside last regained the turn
+
 	mu        sync.Mutex // guards the fields below
 	elders    []*os.File // connections to still older processes, which resume once all newer ones have closed them
 	ready     bool       // Run was called, and any older process has stopped accepting

@@ -127,6 +127,17 @@ func (g *Guard) Dispensable() (dispensable bool) {
 	return dispensable
 }
 
+// Overtaken reports whether another release has replaced this one, or is being rolled out.
+func (g *Guard) Overtaken() (overtaken bool) {
+	g.Cluster.Table(func(t *ownership.Table) {
+		ro, active := t.Active()
+		own := rights.Read(t).Of(new(t.Members[g.Cluster.ID()]))
+		overtaken = own.Standing == admin.Superseded || (active && ro.To != g.Release)
+	})
+
+	return overtaken
+}
+
 // Withheld returns the number of shards that the node owns and may not serve.
 func (g *Guard) Withheld() int { return int(g.shards.Load()) }
 
