@@ -99,7 +99,7 @@ func (s *swarm) start() {
 
 func (s *swarm) logIfFailed() {
 	if s.t.Failed() {
-		out, _ := s.try("sh", "-c", "docker service ps --no-trunc "+service+"; timeout 20 docker service logs --tail 60 "+service+" 2>&1")
+		out, _ := s.try("sh", "-c", "docker service ps --no-trunc "+service+"; timeout 20 docker service logs --tail 60 "+service+" 2>&1; true")
 		s.t.Log(out)
 	}
 }

@@ -333,6 +333,31 @@ func TestSingleProbeStopsPassingForARejectedNode(t *testing.T) {
 	})
 }
 
+// Swarm's DNS lists only the tasks that pass the probe. New tasks that did not find a holder would form an empty cluster.
+func TestSingleProbePassesForTheLastHolder(t *testing.T) {
+	onSite(t, inMemory, func(s *site) {
+		bad := s.reject(s.lossy())
+		healthy := func() bool {
+			status, _ := bad.Probe(s.t.Context(), "/healthz")
+
+			return status == http.StatusOK
+		}
+
+		if healthy() {
+			s.t.Error("a rejected node passes beside the serving one")
+		}
+
+		s.MustStop(s.old)
+
+		if !healthy() {
+			s.t.Error("the node with the only copy of the state fails")
+		}
+
+		s.wantCounters(s.launch("again", good("1.0.0")))
+		s.Await("the node fails again", func() bool { return !healthy() })
+	})
+}
+
 // versioned returns a release with version 2 of the counters, whose hook before_move fails.
 func versioned() node.Config {
 	keep := func(n int64) (int64, error) { return n, nil }

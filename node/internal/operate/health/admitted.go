@@ -15,7 +15,8 @@ const joinTime = 30 * time.Second
 // Admitted implements [httpapi.Health]. It is for orchestrators that use one probe for both readiness and
 // liveness, and destroy a node that begins to fail it. It therefore fails until the node is first ready, and never
 // afterwards. It also passes while the node looks for peers to form or restart a cluster, since DNS may list only
-// healthy nodes, and the peers would never find each other. That pass ends if the cluster then has no use for the node.
+// healthy nodes, and the peers would never find each other. For the same reason it passes while the node holds state that no running
+// release may serve: new nodes would form an empty cluster. Either pass ends if the cluster then has no use for the node.
 func (h *Checker) Admitted() []httpapi.Check {
 	if h.admitted.Load() {
 		return h.Live()
@@ -24,7 +25,7 @@ func (h *Checker) Admitted() []httpapi.Check {
 	switch checks := h.Ready(); {
 	case failure(checks) == nil:
 		h.admitted.Store(true)
-	case h.Cluster.SeeksQuorum():
+	case h.Cluster.SeeksQuorum(), h.Approval.HoldsAlone():
 		h.sought.Store(new(time.Now()))
 	case !h.starting():
 		h.sought.Store(nil)
@@ -36,7 +37,7 @@ func (h *Checker) Admitted() []httpapi.Check {
 	return h.Live()
 }
 
-// starting reports whether a node that has sought its quorum is still on its way into service.
+// starting reports whether a node that has passed without being ready is still needed, or on its way into service.
 func (h *Checker) starting() bool {
 	sought := h.sought.Load()
 	if sought == nil || !h.Cluster.Joined() {

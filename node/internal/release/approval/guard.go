@@ -127,6 +127,13 @@ func (g *Guard) Dispensable() (dispensable bool) {
 	return dispensable
 }
 
+// HoldsAlone reports whether the node holds state that it may not serve, and no node runs that may.
+func (g *Guard) HoldsAlone() bool {
+	o := g.outage.Load()
+
+	return o != nil && o.unserved != ""
+}
+
 // Overtaken reports whether another release has replaced this one, or is being rolled out.
 func (g *Guard) Overtaken() (overtaken bool) {
 	g.Cluster.Table(func(t *ownership.Table) {
