@@ -358,6 +358,21 @@ func TestSingleProbePassesForTheLastHolder(t *testing.T) {
 	})
 }
 
+func TestSingleProbePassesForANodeAloneOnTrial(t *testing.T) {
+	onSite(t, inMemory, func(s *site) {
+		cfg := good("1.1.0")
+		cfg.Rollout.StageTime = time.Hour
+
+		n := s.launch("new", cfg)
+		s.awaitUnready(n, "is gating")
+		s.MustStop(s.old)
+
+		if status, body := n.Probe(s.t.Context(), "/healthz"); status != http.StatusOK || n.Ready(s.t.Context()) == nil {
+			s.t.Errorf("/healthz answers %d %s; want it to pass while the node is not ready", status, body)
+		}
+	})
+}
+
 // versioned returns a release with version 2 of the counters, whose hook before_move fails.
 func versioned() node.Config {
 	keep := func(n int64) (int64, error) { return n, nil }

@@ -15,8 +15,8 @@ const joinTime = 30 * time.Second
 // Admitted implements [httpapi.Health]. It is for orchestrators that use one probe for both readiness and
 // liveness, and destroy a node that begins to fail it. It therefore fails until the node is first ready, and never
 // afterwards. It also passes while the node looks for peers to form or restart a cluster, since DNS may list only
-// healthy nodes, and the peers would never find each other. For the same reason it passes while the node holds state that no running
-// release may serve: new nodes would form an empty cluster. Either pass ends if the cluster then has no use for the node.
+// healthy nodes, and the peers would never find each other. For the same reason it passes while the node has state and no approved
+// node runs: new nodes would form an empty cluster. Either pass ends if the cluster then has no use for the node.
 func (h *Checker) Admitted() []httpapi.Check {
 	if h.admitted.Load() {
 		return h.Live()

@@ -127,11 +127,14 @@ func (g *Guard) Dispensable() (dispensable bool) {
 	return dispensable
 }
 
-// HoldsAlone reports whether the node holds state that it may not serve, and no node runs that may.
-func (g *Guard) HoldsAlone() bool {
-	o := g.outage.Load()
+// HoldsAlone reports whether the node owns a shard while no host stays whose release may be ready.
+func (g *Guard) HoldsAlone() (alone bool) {
+	g.Cluster.Table(func(t *ownership.Table) {
+		record := rights.Read(t)
+		alone = record.Founded() && owned(t, g.Cluster.ID()) > 0 && !hasHost(t, record, func(r rights.Rights) bool { return r.Ready })
+	})
 
-	return o != nil && o.unserved != ""
+	return alone
 }
 
 // Overtaken reports whether another release has replaced this one, or is being rolled out.
@@ -157,8 +160,12 @@ func (g *Guard) Allowed(release string) (allowed bool) {
 
 // HasHome reports whether a host is running to which the state of a holder can return.
 func HasHome(t *ownership.Table, record *rights.Record) bool {
+	return hasHost(t, record, func(r rights.Rights) bool { return r.Heir != ownership.AnyHeirs })
+}
+
+func hasHost(t *ownership.Table, record *rights.Record, match func(rights.Rights) bool) bool {
 	for _, m := range t.Members {
-		if m.Hosting && !m.Fenced && !m.Draining && !m.Suspended && record.Of(&m).Heir != ownership.AnyHeirs {
+		if m.Hosting && !m.Fenced && !m.Draining && !m.Suspended && match(record.Of(&m)) {
 			return true
 		}
 	}
