@@ -525,7 +525,8 @@ func TestSurvivorWithoutShardsDoesNotVouch(t *testing.T) {
 
 		configure := func(name, release string) node.Config {
 			cfg := good(release)
-			cfg.Name, cfg.Shards, cfg.DataDir = name, 1, dir+"/"+name
+			cfg.Name, cfg.DataDir = name, dir+"/"+name
+			cfg.Shards = 1
 
 			return cfg
 		}
