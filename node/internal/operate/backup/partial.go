@@ -87,7 +87,8 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	}
 
 	// Staged processes do not serve, so they are started even if staging failed or the client has disconnected.
-	ctx = context.WithoutCancel(ctx)
+	ctx, cancel := r.svc.detach(ctx)
+	defer cancel()
 
 	p.pair()
 
@@ -107,7 +108,10 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 func (p *partial) stageAll(ctx context.Context) error {
 	// Staging requests are never canceled: an abandoned one could arrive after the request that releases its
 	// process, and leave the process staged.
-	w := p.svc.window(context.WithoutCancel(ctx))
+	detached, cancel := p.svc.detach(ctx)
+	defer cancel()
+
+	w := p.svc.window(detached)
 	defer w.Stop()
 
 	for saved, err := range p.in.All() {

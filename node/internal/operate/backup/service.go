@@ -195,6 +195,21 @@ func acquire(ctx context.Context, try func() bool) bool {
 	return true
 }
 
+// detach returns a context that outlasts ctx, and ends when the node has stopped.
+func (s *Service) detach(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+
+	go func() {
+		select {
+		case <-s.Lifecycle.Stopped:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+
+	return ctx, cancel
+}
+
 // retry repeats f for as long as it fails temporarily, up to [Patience].
 func retry(ctx context.Context, f func(context.Context) error) error {
 	began := time.Now()
