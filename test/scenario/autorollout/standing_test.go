@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -532,8 +533,7 @@ func TestSurvivorWithoutShardsDoesNotVouch(t *testing.T) {
 		}
 
 		old := c.Start(configure("old", "1.0.0"))
-		c.Start(configure("second", "1.0.0"))
-		c.Start(configure("third", "1.0.0"))
+		second, third := c.Start(configure("second", "1.0.0")), c.Start(configure("third", "1.0.0"))
 
 		added := map[string]*testcluster.Node{}
 		for _, name := range []string{"a", "b", "c"} {
@@ -556,6 +556,24 @@ func TestSurvivorWithoutShardsDoesNotVouch(t *testing.T) {
 
 		if err := restarted.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "crashed after rollout 1") {
 			t.Errorf("Ready() = %v, want a rejection for the crash", err)
+		}
+
+		// The survivors were ready before the verdict. Once they hold the state, they must start the next attempt themselves.
+		for _, n := range []*testcluster.Node{restarted, old, second, third} {
+			c.MustStop(n)
+		}
+
+		delete(added, name)
+
+		survivor := added[slices.Min(slices.Collect(maps.Keys(added)))]
+		if _, err := survivor.Admin().RetryRollout(t.Context(), 1); err != nil {
+			t.Fatal(err)
+		}
+
+		c.Advance(time.Minute)
+
+		if _, err := node.Ask[counter](t.Context(), survivor.Node, address(0), "add", none{}); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -45,7 +45,7 @@ const patience = 2 * time.Minute
 // An Action is what a node should do next.
 type Action uint8
 
-// The actions. Only a node that is not ready yet starts or supersedes a rollout.
+// The actions. A node that is ready starts or supersedes a rollout only if its release holds state.
 const (
 	Wait      Action = iota
 	Start            // start a rollout to the node's release; see [Request]
@@ -110,8 +110,8 @@ func (v *View) decide() Decision {
 	return v.begin(record, &own.Verdict)
 }
 
-// failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to its
-// mirror, or all have. Until the crashed nodes are known, a crash of the whole release cannot be told from that of one node.
+// failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail
+// over, or all have. Until the crashed nodes are known, a crash of the whole release cannot be told from that of one node.
 func (v *View) failingOver(release string) bool {
 	t := v.Table
 
@@ -120,8 +120,11 @@ func (v *View) failingOver(release string) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return !t.Live(s.Owner, s.OwnerInc) && s.Mirror.Session != 0 }) ||
-		(placement.FailedOver(t, ro) == len(t.Shards) && rollout.CanFallBack(t, ro))
+	orphaned := func(s ownership.Shard) bool {
+		return !t.Live(s.Owner, s.OwnerInc) && (s.Mirror.Session != 0 || !t.Awaited(s.Owner))
+	}
+
+	return slices.ContainsFunc(t.Shards, orphaned) || (placement.FailedOver(t, ro) == len(t.Shards) && rollout.CanFallBack(t, ro))
 }
 
 // wayBack returns the command by which an operator returns to a replaced release.

@@ -203,7 +203,7 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 
 			return cmd, false, err
 		})
-	case !d.Readiness.Held():
+	case !d.mayStart():
 		return nil
 	case action == Supersede:
 		return d.advance(ctx, action, func(t *ownership.Table, _ *ownership.Rollout) (ownership.RolloutAdvance, bool, error) {
@@ -216,6 +216,21 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 	}
 
 	return nil
+}
+
+// mayStart reports whether this node may start or supersede a rollout: it has passed its checks, and either waits to be ready or was
+// ready before its release lost the right to serve the state that it now holds.
+func (d *Driver) mayStart() (may bool) {
+	if d.Readiness.Err() != nil {
+		return d.Readiness.Held()
+	}
+
+	d.Cluster.Table(func(t *ownership.Table) {
+		shards, holder := rights.Read(t).Unserved()
+		may = shards > 0 && holder == d.Release
+	})
+
+	return may
 }
 
 // advance changes the active rollout. It decides again on the table from which it derives the command, and does
@@ -275,7 +290,7 @@ func (d *Driver) start(ctx context.Context) error {
 		req, current = d.request(t), t.NextRevision() == next && d.decideOn(t).Action == Start
 	})
 
-	if !current || req.From != from || !d.Readiness.Held() || d.Lifecycle.Draining.Load() {
+	if !current || req.From != from || !d.mayStart() || d.Lifecycle.Draining.Load() {
 		return nil
 	}
 
