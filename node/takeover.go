@@ -159,11 +159,8 @@ func (n *Node) Listen(ctx context.Context, addr string) (net.Listener, error) {
 // newer node. While the newer node runs, this node stays ready to take them back.
 func (n *Node) takeOver(ctx context.Context) error {
 	err := n.awaitServing(ctx)
-	if ctx.Err() != nil {
-		return nil
-	}
 
-	if n.onlyOlder && !n.sockets.Older() && !n.cluster.Joined() {
+	if ctx.Err() == nil && n.onlyOlder && !n.sockets.Older() && !n.cluster.Joined() {
 		return errOlderEnded
 	}
 
@@ -200,7 +197,7 @@ func (n *Node) awaitServing(ctx context.Context) error {
 
 		switch {
 		case unfit:
-			if err := n.sockets.StandAside(ctx); err != nil {
+			if err := n.sockets.StandAside(ctx); err != nil && ctx.Err() == nil {
 				return err
 			}
 		case n.serves():
