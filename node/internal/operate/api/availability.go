@@ -16,18 +16,28 @@ import (
 
 // checkAvailability adds the faults to a status that its shard counts do not show.
 func checkAvailability(s *admin.Status, c *cluster.Cluster) {
-	var unserved map[string]int
+	var (
+		unserved map[string]int
+		draining bool // a shard waits for a drain
+	)
 
 	absent := c.Absent()
-	c.Table(func(t *ownership.Table) { unserved = unservedByOwner(t, absent) })
+	c.Table(func(t *ownership.Table) {
+		unserved = unservedByOwner(t, absent)
+		draining = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return t.Members[s.Owner].Draining })
+	})
 
 	for _, owner := range slices.Sorted(maps.Keys(unserved)) {
 		worsen(s, admin.Unavailable, nextMembers, fmt.Sprintf("%s not served: owner %s is stopped, unreachable or without a lease",
 			phrase.Plural(unserved[owner], "shard is", "shards are"), owner))
 	}
 
-	if s.Health == admin.Unavailable && c.DiskAllowance() >= cluster.DefaultLease {
+	switch {
+	case c.DiskAllowance() < cluster.DefaultLease:
+	case s.Health == admin.Unavailable:
 		worsen(s, admin.Unavailable, "", remedy.SlowDisks)
+	case draining: // the table may lag too far behind to show that the owner has given up, and stopped serving
+		worsen(s, admin.Degraded, "", "slow disks delay a drain, and its shards may be unavailable; check the volumes of the data directories")
 	}
 
 	for _, name := range c.StalledPeers() {
