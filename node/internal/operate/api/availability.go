@@ -37,7 +37,7 @@ func checkAvailability(s *admin.Status, c *cluster.Cluster) {
 	case s.Health == admin.Unavailable:
 		worsen(s, admin.Unavailable, "", remedy.SlowDisks)
 	case draining: // the table may lag too far behind to show that the owner has given up, and stopped serving
-		worsen(s, admin.Degraded, "", "slow disks delay a drain, and its shards may be unavailable; check the volumes of the data directories")
+		worsen(s, admin.Degraded, "", "slow disks delay a drain, and its shards may be unavailable; check the data volumes")
 	}
 
 	for _, name := range c.StalledPeers() {
