@@ -203,7 +203,7 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 
 			return cmd, false, err
 		})
-	case !d.mayStart():
+	case action == Wait, !d.mayStart():
 		return nil
 	case action == Supersede:
 		return d.advance(ctx, action, func(t *ownership.Table, _ *ownership.Rollout) (ownership.RolloutAdvance, bool, error) {
