@@ -81,7 +81,7 @@ func (n *Node) inherit() error {
 
 // inUse reports whether another program listens on a TCP address.
 func inUse(addr string) bool {
-	ln, err := net.Listen("tcp", addr) //nolint:noctx // it is closed at once
+	ln, err := net.Listen("tcp", addr) //nolint:noctx // New has no context, and the listener is closed at once
 	if err == nil {
 		_ = ln.Close()
 	}

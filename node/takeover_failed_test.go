@@ -102,7 +102,7 @@ func TestOvertakenInstanceLeavesTheListeners(t *testing.T) {
 	}
 
 	c.Await("the failed instance has its turn again", func() bool { return strings.Count(failed.Log.String(), "taking over") > 1 })
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // no event marks a takeover that does not happen; the node checks 20 times in this second
 
 	if fix.Log.Has("a newer process took over") {
 		t.Error("the overtaken release has taken the listeners from its fix")

@@ -193,7 +193,7 @@ func TestStandAside(t *testing.T) {
 	go func() {
 		var err error
 		for err == nil && !old.Replaced() && t.Context().Err() == nil {
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Millisecond) // StandAside returns at once until the fix waits, so its callers poll
 
 			err = stuck.StandAside(t.Context())
 		}

@@ -6,18 +6,25 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 )
+
+// probeOf returns a function that reports whether a node passes /healthz.
+func (s *site) probeOf(n *testcluster.Node) func() bool {
+	return func() bool {
+		status, _ := n.Probe(s.t.Context(), "/healthz")
+
+		return status == http.StatusOK
+	}
+}
 
 func TestSingleProbeStopsPassingForARejectedNode(t *testing.T) {
 	onSite(t, onDisk, func(s *site) {
 		s.Kill(s.reject(s.lossy()), s.old)
 
 		bad := s.launch("bad", s.lossy())
-		healthy := func() bool {
-			status, _ := bad.Probe(s.t.Context(), "/healthz")
-
-			return status == http.StatusOK
-		}
+		healthy := s.probeOf(bad)
 
 		s.Await("the node passes while it seeks its quorum", healthy)
 		s.WaitReady(s.launch("old", good("1.0.0")))
@@ -33,11 +40,7 @@ func TestSingleProbeStopsPassingForARejectedNode(t *testing.T) {
 func TestSingleProbePassesForTheLastHolder(t *testing.T) {
 	onSite(t, inMemory, func(s *site) {
 		bad := s.reject(s.lossy())
-		healthy := func() bool {
-			status, _ := bad.Probe(s.t.Context(), "/healthz")
-
-			return status == http.StatusOK
-		}
+		healthy := s.probeOf(bad)
 
 		if healthy() {
 			s.t.Error("a rejected node passes beside the serving one")

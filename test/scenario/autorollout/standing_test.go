@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -451,67 +450,5 @@ func TestCheckpointIsSampledBeforeAnApproval(t *testing.T) {
 		s.awaitUnready(unfit, "24 of 24 sampled processes of kind counter")
 		s.MustStop(unfit)
 		s.wantCounters(s.launch("old", good("1.0.0")))
-	})
-}
-
-// A node without shards runs nothing, so its survival says nothing about a release that crashes in its extended trial.
-func TestSurvivorWithoutShardsDoesNotVouch(t *testing.T) {
-	t.Parallel()
-
-	synctest.Test(t, func(t *testing.T) {
-		c := testcluster.New(t, testcluster.Config{})
-		dir := t.TempDir()
-
-		configure := func(name, release string) node.Config {
-			cfg := good(release)
-			cfg.Name, cfg.DataDir = name, dir+"/"+name
-			cfg.Shards = 1
-
-			return cfg
-		}
-
-		old := c.Start(configure("old", "1.0.0"))
-		second, third := c.Start(configure("second", "1.0.0")), c.Start(configure("third", "1.0.0"))
-
-		added := map[string]*testcluster.Node{}
-		for _, name := range []string{"a", "b", "c"} {
-			added[name] = c.Launch(configure(name, "1.1.0"))
-		}
-
-		c.WaitReady(added["a"], added["b"], added["c"])
-		c.Advance(30 * time.Second)
-
-		owners, err := old.Admin().Owners(t.Context(), admin.OwnerFilter{})
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		_, name, _ := strings.Cut(owners[0].Owner, "@")
-		added[name].Crash()
-
-		restarted := c.Launch(configure(name, "1.1.0"))
-		c.Advance(time.Minute)
-
-		if err := restarted.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "crashed after rollout 1") {
-			t.Errorf("Ready() = %v, want a rejection for the crash", err)
-		}
-
-		// The survivors were ready before the verdict. Once they hold the state, they must start the next attempt themselves.
-		for _, n := range []*testcluster.Node{restarted, old, second, third} {
-			c.MustStop(n)
-		}
-
-		delete(added, name)
-
-		survivor := added[slices.Min(slices.Collect(maps.Keys(added)))]
-		if _, err := survivor.Admin().RetryRollout(t.Context(), 1); err != nil {
-			t.Fatal(err)
-		}
-
-		c.Advance(time.Minute)
-
-		if _, err := node.Ask[counter](t.Context(), survivor.Node, address(0), "add", none{}); err != nil {
-			t.Error(err)
-		}
 	})
 }

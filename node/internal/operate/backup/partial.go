@@ -106,7 +106,7 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 
 // stageAll checks and stages the selected processes, and verifies the file.
 func (p *partial) stageAll(ctx context.Context) error {
-	// Staging requests are never canceled: an abandoned one could arrive after the request that releases its
+	// Staging requests are not canceled while the node runs: an abandoned one could arrive after the request that releases its
 	// process, and leave the process staged.
 	detached, cancel := p.svc.detach(ctx)
 	defer cancel()
