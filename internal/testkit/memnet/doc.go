@@ -18,6 +18,7 @@
 //   - [Network.CutWhere] simulates a firewall that blocks connections by their ports and first bytes.
 //   - [Network.Expire] simulates the kernel's timeout for unacknowledged data.
 //   - [Network.Drop] loses packets at random, and [Network.Delay] adds latency in each direction.
+//   - [Network.Lose] simulates lossy links: packets vanish, and streams wait for retransmissions.
 //
 // [Network.Tap] observes the traffic.
 //

@@ -11,6 +11,12 @@ import (
 	"time"
 )
 
+// The timeout before a retransmission doubles with each attempt, within the limits of Linux.
+const (
+	firstRetransmission = 200 * time.Millisecond
+	lastRetransmission  = 2 * time.Minute
+)
+
 // A Network connects hosts. Make one with [New].
 type Network struct {
 	mu    sync.Mutex // guards the fields below
@@ -18,6 +24,7 @@ type Network struct {
 	cuts  map[direction]bool
 	stops func(w Way) bool // the filter set by CutWhere, or nil
 	loss  float64
+	lossy func(from, to netip.Addr) float64       // the loss rates set by Lose, or nil
 	delay func(from, to netip.Addr) time.Duration // the latency set by Delay, or nil
 	held  []heldPacket                            // from and to frozen hosts
 	rng   *rand.Rand
@@ -191,6 +198,32 @@ func (n *Network) Drop(p float64) {
 	n.loss = p
 }
 
+// Lose makes f determine the share of traffic that is lost from one host to another, from 0 to 1. A lost packet
+// vanishes. A lost write to a stream is retransmitted, which delays it and all later data. The function must not use
+// the network. Nil removes the losses.
+func (n *Network) Lose(f func(from, to netip.Addr) float64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.lossy = f
+}
+
+func (n *Network) losesLocked(way direction) bool {
+	return n.lossy != nil && n.rng.Float64() < n.lossy(way.from, way.to)
+}
+
+// retransmissions returns the time that a write to a stream spends on lost attempts.
+func (n *Network) retransmissions(way direction) (total time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	for timeout := firstRetransmission; timeout <= lastRetransmission && n.losesLocked(way); timeout *= 2 {
+		total += timeout
+	}
+
+	return total
+}
+
 // Delay makes f determine the latency from one host to another. Its result may vary between calls, and it must not
 // use the network. Nil removes the latency.
 func (n *Network) Delay(f func(from, to netip.Addr) time.Duration) {
@@ -302,7 +335,7 @@ func (n *Network) arrive(to netip.AddrPort, pk packet) {
 	defer n.mu.Unlock()
 
 	switch way := (direction{pk.from.Addr(), to.Addr()}); {
-	case n.cuts[way], n.loss > 0 && n.rng.Float64() < n.loss:
+	case n.cuts[way], n.loss > 0 && n.rng.Float64() < n.loss, n.losesLocked(way):
 	case n.stops != nil && n.stops(Way{From: way.from, To: way.to, Port: to.Port()}):
 	case n.frozenLocked(way.from, way.to):
 		if len(n.held) < PacketQueue {

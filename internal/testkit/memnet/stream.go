@@ -133,7 +133,9 @@ func (c *Conn) Write(b []byte) (int, error) {
 		(*tap)(Way{From: c.local.Addr(), To: c.remote.Addr(), Port: c.hello.port, First: c.hello.first}, len(b))
 	}
 
-	n, err := c.out.write(b, c.net.latency(direction{c.local.Addr(), c.remote.Addr()}))
+	way := direction{c.local.Addr(), c.remote.Addr()}
+
+	n, err := c.out.write(b, c.net.latency(way)+c.net.retransmissions(way))
 	if err != nil {
 		err = opError("write", "tcp", c.local, c.remote, err)
 	}
