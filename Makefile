@@ -344,6 +344,15 @@ swarm: overlay ## simulate SEEDS combinations of features, faults and mistakes, 
 	$(SIMULATE) $(SEEDED) -run '^TestSwarm$$' ./test/search/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/swarm" || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
 
+.PHONY: sick
+sick: overlay ## simulate SEEDS clusters with one sick machine, starting at SEED; logs of failures go to dist/sick
+	mkdir -p dist/sick
+	$(GO) list $(SEEDED) -test -export ./test/search/swarm >/dev/null # compiles once for both halves
+	half=$$(($(SEEDS) / 2)); \
+	$(SIMULATE) $(SEEDED) -run '^TestSickMachine$$' ./test/search/swarm -args -seed $(SEED) -seeds $$half -logs "$(CURDIR)/dist/sick" & \
+	$(SIMULATE) $(SEEDED) -run '^TestSickMachine$$' ./test/search/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/sick" || failed=1; \
+	wait $$! && [ -z "$${failed-}" ]
+
 .PHONY: features
 features: overlay ## deploy SEEDS generated pairs of releases in simulated time, starting at SEED; logs of failures go to dist/features
 	mkdir -p dist/features

@@ -18,6 +18,7 @@ import (
 // endanger notes that the machine's node has failed, and what the manual allows that to lose.
 func (w *world) endanger(m *machine) {
 	switch {
+	case w.Strict:
 	case m.release.storage == noStore:
 		w.oracle.excuse(time.Time{})
 	case w.Level == node.DurabilityAsync && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.release.storage == noStore }):

@@ -128,7 +128,7 @@ func (w *world) callAccount(ctx context.Context, address string, call func(conte
 		return errKilled
 	}
 
-	if err != nil && address != "" && !errors.Is(err, segue.ErrNotFound) {
+	if err != nil && address != "" && !w.Strict && !errors.Is(err, segue.ErrNotFound) {
 		w.doubtHealth(r, address)
 	}
 

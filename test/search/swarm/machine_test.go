@@ -44,6 +44,7 @@ type machine struct {
 	skew    atomic.Int64  // how far its wall clock is ahead, in nanoseconds
 
 	syncDelay atomic.Int64 // added to each sync, in nanoseconds
+	stalls    atomic.Int32 // the disk does not respond while this is positive
 
 	locks        memnet.Locks
 	offlineSince time.Time
@@ -267,7 +268,7 @@ func (w *world) exited(m *machine) {
 	w.notef("%s exits: %v", m, m.exit)
 
 	if (m.exit != nil && !leftHungHandler(m)) || !m.run.stopping {
-		if !w.step.disturbed {
+		if !w.step.disturbed || (w.Strict && !m.run.stopping && m != w.victim.Load()) {
 			w.violatef("exit", "%s exited without a fault: %v", m, m.exit)
 		}
 

@@ -21,6 +21,7 @@ type oracle struct {
 
 	mu        sync.Mutex
 	known     map[string]map[string]time.Time // by account and entry: when it was first acknowledged or read
+	written   map[string]time.Time            // by account: when its latest write was acknowledged
 	transfers map[string]transfer             // by entry; until both halves were seen
 	origins   map[string]transfer             // by entry of the receiver
 	repeated  map[string]bool                 // entries that were seen twice
@@ -63,7 +64,7 @@ type lossID struct {
 func newOracle(j *journal, shards uint32) *oracle {
 	return &oracle{
 		journal: j, shards: shards, known: map[string]map[string]time.Time{}, transfers: map[string]transfer{},
-		origins: map[string]transfer{}, repeated: map[string]bool{}, losses: map[lossID]time.Time{},
+		origins: map[string]transfer{}, repeated: map[string]bool{}, losses: map[lossID]time.Time{}, written: map[string]time.Time{},
 	}
 }
 
@@ -88,6 +89,14 @@ func (o *oracle) acknowledged(address, id string) {
 	defer o.mu.Unlock()
 
 	o.learn(address, id)
+	o.written[address] = time.Now()
+}
+
+func (o *oracle) lastWrite(address string) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return o.written[address]
 }
 
 func (o *oracle) learn(address, id string) {

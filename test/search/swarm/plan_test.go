@@ -43,6 +43,7 @@ type features struct {
 	Alarms     bool // a kind that checks its timers and Turn.Now against the true time
 	FewLanes   bool // accounts admit few concurrent callers
 	Locks      bool // a restart proves the death of the previous run
+	Strict     bool // the seed belongs to TestSickMachine: no fault excuses a loss, and no operator helps
 	Evolution  evolution
 	Failover   [3]time.Duration // each node has one of these settings; 0 is the default
 	Latency    time.Duration    // between machines; it keeps handoffs open long enough for faults to hit them

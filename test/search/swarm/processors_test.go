@@ -12,7 +12,7 @@ import (
 
 // lacksProcessors reports whether each turn lengthens the scheduler's queue in this seed. A handler then runs about one
 // turn at a time on each node, and the others yield.
-func (w *world) lacksProcessors() bool { return w.plan.seed%13 == 1 }
+func (w *world) lacksProcessors() bool { return w.plan.seed%13 == 1 && !w.Strict }
 
 // governProcessors supplies the readings of a node. In every third such seed, other goroutines compute too for half of the time.
 func (w *world) governProcessors(m *machine, r *run) {

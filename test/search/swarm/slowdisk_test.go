@@ -51,12 +51,19 @@ func (w *world) slowDisks(r *rand.Rand) {
 // node runs, because the supervisor opens the log on the goroutine that drives the world.
 func (w *world) delayLog(m *machine, r *run) {
 	w.t.Cleanup(sabotage.SlowWrites(filepath.Join(w.cluster.Dir(m.dir), "raft.db"), func() time.Duration {
-		if r.exited.Load() {
+		if m.awaitDisk(r); r.exited.Load() {
 			return 0
 		}
 
 		return 2 * time.Duration(m.syncDelay.Load())
 	}))
+}
+
+// awaitDisk blocks a running node while its disk stalls.
+func (m *machine) awaitDisk(r *run) {
+	for m.stalls.Load() > 0 && r.launched.Load() != nil && !r.killed.Load() {
+		time.Sleep(tickTime)
+	}
 }
 
 func (v volume) Write(ctx context.Context, batches []store.Batch) error {

@@ -69,7 +69,7 @@ type listener struct {
 }
 
 // hasStreams selects a fifth of the seeds, in runs of 25 so that they combine with all that depends on a seed's remainder.
-func (w *world) hasStreams() bool { return w.plan.seed/25%5 == 2 }
+func (w *world) hasStreams() bool { return w.plan.seed/25%5 == 2 && !w.Strict }
 
 func bulletins(r release) (*schema.Kind[channel], node.Stream[channel, bulletin]) {
 	var stateSteps, eventSteps []schema.Part

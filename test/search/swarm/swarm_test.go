@@ -31,18 +31,23 @@ var ownSeeds = []uint64{
 	2155, 30542, 30841, 40985, 41049,
 }
 
+// chosenSeeds returns the seeds that the flags select, or else a test's own.
+func chosenSeeds(own []uint64) (seeds []uint64) {
+	if *firstSeed == 0 {
+		return own
+	}
+
+	for i := range *seedCount {
+		seeds = append(seeds, *firstSeed+i)
+	}
+
+	return seeds
+}
+
 func TestSwarm(t *testing.T) {
 	var blocks blockCensus
 
-	seeds := ownSeeds
-	if *firstSeed != 0 {
-		seeds = nil
-		for i := range *seedCount {
-			seeds = append(seeds, *firstSeed+i)
-		}
-	}
-
-	for _, seed := range seeds {
+	for _, seed := range chosenSeeds(ownSeeds) {
 		p := withJam(withBadRelease(withRepair(withPartialRestore(drawPlan(seed)))))
 		p = withFullDisk(withIdleTime(p))
 		p = withNetworkMistakes(p)

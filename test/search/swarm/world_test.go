@@ -67,6 +67,7 @@ type world struct {
 	carts    cartTable
 	running  atomic.Pointer[[]*run]
 	slow     atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
+	victim   atomic.Pointer[machine]    // the sick machine of TestSickMachine
 	unjammed atomic.Bool                // the abandoned handler of resetHungProcess may return
 	barred   sync.Map                   // the serials of the automatic releases that may run nothing
 	deadly   atomic.Bool                // activating deadlyKey crashes a node

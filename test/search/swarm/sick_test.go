@@ -1,0 +1,197 @@
+//go:build scenarios
+
+package swarm_test
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+var control = flag.String("control", "", `replace the faults of TestSickMachine: "none", or "death" for a clean death`)
+
+// sickSeeds run without -seed.
+var sickSeeds []uint64
+
+// A trouble is the class of a seed's faults.
+type trouble string
+
+const (
+	noTrouble  trouble = "no fault"
+	oneMachine trouble = "one machine"
+	allSlow    trouble = "everything is slow"
+	allCrash   trouble = "all nodes crash"
+)
+
+// A sickPlan is what a seed of TestSickMachine stands for.
+type sickPlan struct {
+	plan
+	course
+
+	trouble trouble
+	phase   deployPhase
+}
+
+func (p sickPlan) String() string {
+	return fmt.Sprintf("seed %d: %s %s, %v; %d machines, %d shards, latency %v, passivation %t",
+		p.seed, p.trouble, p.phase, p.course, p.Nodes, p.Shards, p.Latency, p.Passivate)
+}
+
+func drawSickPlan(seed uint64) sickPlan {
+	r := rand.New(rand.NewPCG(seed, 1<<58))
+	p := sickPlan{plan: plan{seed: seed}, trouble: oneMachine}
+	p.release = release{version: 1, storage: embedded}
+	p.features = features{
+		Strict: true, Level: node.DurabilityAsync, Mirrors: true, MirrorAll: true, Checkpoint: true, Sleepers: true,
+		Nodes: pick(r, 3, 3, 3, 3, 4), Shards: pick[uint32](r, 3, 4, 6), Latency: pick(r, time.Millisecond, time.Millisecond, 10*time.Millisecond),
+		Passivate: chance(r, 40), Sections: chance(r, 50), Patches: chance(r, 25), Timers: chance(r, 50), Messages: chance(r, 50),
+		Hooks: chance(r, 25), Map: chance(r, 25), Locks: chance(r, 50), Evolution: drawEvolution(seed),
+	}
+	p.phase = pick(r, atRest, atRest, atRest, inRehearsal, inStages, inStages, inBake, inTrial, inStop, inRollback, inReplacement)
+
+	switch n := r.IntN(100); {
+	case *control == "none":
+		p.trouble = noTrouble
+	case *control == "death":
+		p.course = course{dies: true}
+	case n < 8:
+		p.trouble = allSlow
+	case n < 16:
+		p.trouble = allCrash
+	default:
+		p.course = drawCourse(r)
+	}
+
+	return p
+}
+
+// TestSickMachine checks the promise of the recommended set-up: whatever one machine does, nothing is lost, and service and
+// mirrors return without an operator.
+func TestSickMachine(t *testing.T) {
+	if !slices.Contains([]string{"", "none", "death"}, *control) {
+		t.Fatalf("unknown -control %q", *control)
+	}
+
+	for _, seed := range chosenSeeds(sickSeeds) {
+		p := drawSickPlan(seed)
+		if !strings.Contains(p.String(), *only) {
+			continue
+		}
+
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, seed)
+			synctest.Test(t, func(t *testing.T) { newSickWorld(t, p).simulate() })
+		})
+	}
+}
+
+// A sickWorld is a world with an orchestrator in place of the operator.
+type sickWorld struct {
+	*world
+
+	drawn  sickPlan
+	faults *rand.Rand
+	cookie string
+
+	old, fresh []*machine // the two sides of a deploy
+	manual     bool       // fresh nodes start without automatic rollouts
+	struck     bool
+	broken     bool         // the victim's store has failed for good
+	moves      atomic.Int32 // the faults begin after this many further changes of a shard's role
+
+	links     atomic.Pointer[linkFaults]
+	graceFrom atomic.Pointer[time.Time] // the bounds count from here: the latest fault, or the end of a general one
+
+	departed             map[string]time.Time // when machines were deleted
+	leader               string               // as of the latest inspection
+	inspected, lastEvent uint64               // Raft indexes
+	failovers            map[segue.ShardID]int
+}
+
+func newSickWorld(t *testing.T, p sickPlan) *sickWorld {
+	t.Helper()
+
+	w := &sickWorld{
+		world: newWorld(t, p.plan), drawn: p, faults: rand.New(rand.NewPCG(p.seed, 102)),
+		cookie: testcluster.NewCookieFile(t), departed: map[string]time.Time{}, failovers: map[segue.ShardID]int{},
+	}
+	w.blocks, w.triggered, w.adjust = &blockCensus{}, make(chan func(), 1), w.configure
+	w.step.began = time.Now()
+	w.restartBounds(0)
+	w.installLinks()
+
+	return w
+}
+
+// configure replaces the settings of the swarm with the recommended ones. Only the rollout is shorter.
+func (w *sickWorld) configure(m *machine, r *run, cfg *node.Config) {
+	c, err := node.LoadConfig([]string{
+		"--production", "--durability=async", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
+		"--rollout-stages=50,100", "--rollout-stage-time=2s", "--rollout-bake=3s", fmt.Sprint("--auto-rollout=", !w.manual),
+	}, nil, io.Discard)
+	w.must(err)
+
+	c.Name, c.Release, c.Kinds, c.Shards, c.Expect, c.Join = cfg.Name, cfg.Release, cfg.Kinds, cfg.Shards, cfg.Expect, cfg.Join
+	c.Logger, c.Network, c.Memory, c.PassivateAfter = cfg.Logger, cfg.Network, cfg.Memory, cfg.PassivateAfter
+	c.DrainTimeout = node.DefaultDrainTimeout // the harness has a shorter default
+	c.GatewayToken = "gateway-token-of-the-simulation"
+	c.Store = stallingStore{volume{cfg.Store, &m.filled, new(atomic.Int64)}, func() { m.awaitDisk(r) }}
+	c.Trace.Role = func(segue.ShardID, handoff.Role, handoff.Role) {
+		if w.moves.Add(-1) == 0 {
+			w.triggered <- w.strike
+		}
+	}
+	*cfg = c
+}
+
+func (w *sickWorld) simulate() {
+	defer w.halt()
+
+	w.old = w.provision(w.Nodes, w.release)
+	for _, m := range w.old[:3] {
+		m.expect = 3
+	}
+
+	w.settle()
+
+	for _, m := range w.old {
+		m.expect = 0
+	}
+
+	w.startClients()
+	w.addSleepers()
+
+	for i := range 2 * w.Shards {
+		w.clients.sleepers = append(w.clients.sleepers, fmt.Sprint("plain/idle", i))
+	}
+
+	w.stirSleepers()
+	w.await("the first mirrors", func() error { return w.aside(callTimeout, w.mirrored) })
+	w.watchService()
+	w.sleep(time.Second + upTo(w.rand, 2*time.Second))
+
+	w.deploy()
+	w.strike() // if the deploy has skipped the phase
+	w.awaitFaults()
+	w.auditPromise()
+}
+
+// halt reports the result, and kills the nodes, which is cheaper than their drains.
+func (w *sickWorld) halt() {
+	w.report(w.drawn, "sick")
+
+	w.cluster.Kill(w.cluster.Nodes()...)
+}

@@ -1,0 +1,486 @@
+//go:build scenarios
+
+package swarm_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/memstore"
+)
+
+// A symptom is one thing that a sick machine does.
+type symptom struct {
+	name   string
+	begin  func(*sickWorld, *machine) (cure func()) // the cure is nil for a momentary symptom
+	weight int
+	fatal  bool // only the machine's death ends it
+
+	at, span time.Duration // a span of 0 lasts to the end of the course
+}
+
+func symptoms() []symptom {
+	return []symptom{
+		{name: "slow links", weight: 5, begin: (*sickWorld).slowLinks},
+		{name: "lossy links", weight: 3, begin: (*sickWorld).lossyLinks},
+		{name: "cut links", weight: 4, begin: (*sickWorld).cutLinks},
+		{name: "resets", weight: 2, begin: (*sickWorld).resetConnections},
+		{name: "pause", weight: 3, begin: (*sickWorld).pause},
+		{name: "slow disk", weight: 2, begin: (*sickWorld).slowDisk},
+		{name: "stalled disk", weight: 2, begin: (*sickWorld).stallDisk},
+		{name: "full disk", weight: 2, begin: (*sickWorld).fillDisk},
+		{name: "flipped bits", weight: 3, begin: (*sickWorld).flipBits},
+		{name: "broken store", weight: 2, begin: (*sickWorld).breakStore, fatal: true},
+		{name: "crash", weight: 3, begin: (*sickWorld).crashVictim},
+	}
+}
+
+// A course is the history of the sick machine.
+type course struct {
+	symptoms []symptom     // in the order of their onsets
+	end      time.Duration // after the last onset
+	chronic  bool          // the end also waits until the cluster has recovered around the machine
+	dies     bool
+}
+
+func (c course) String() string {
+	var parts []string
+	for _, s := range c.symptoms {
+		parts = append(parts, s.name)
+	}
+
+	if c.chronic {
+		parts = append(parts, "chronic")
+	}
+
+	if c.dies {
+		parts = append(parts, "death")
+	}
+
+	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+func drawCourse(r *rand.Rand) course {
+	var (
+		urn []symptom
+		at  time.Duration
+	)
+
+	for _, s := range symptoms() {
+		urn = append(urn, slices.Repeat([]symptom{s}, s.weight)...)
+	}
+
+	c := course{chronic: chance(r, 30), dies: chance(r, 65), end: upTo(r, pick(r, 2*time.Second, 2*time.Second, 6*time.Second, 12*time.Second))}
+	if c.chronic {
+		c.end = pick(r, 8*time.Second, 8*time.Second, 15*time.Second, 35*time.Second)
+	}
+
+	for range pick(r, 1, 1, 2, 2, 3, 4) {
+		s := pick(r, urn...)
+		s.at = at
+
+		if !s.fatal && chance(r, 35) {
+			s.span = 1 + upTo(r, pick(r, 1500*time.Millisecond, 7*time.Second))
+		}
+
+		if s.span == 0 || s.name != "crash" {
+			urn = slices.DeleteFunc(urn, func(o symptom) bool { return o.name == s.name })
+		}
+
+		c.symptoms, c.dies = append(c.symptoms, s), c.dies || s.fatal
+		at += upTo(r, pick(r, 500*time.Millisecond, 2*time.Second, 7*time.Second))
+	}
+
+	return c
+}
+
+// strike begins the faults of the seed, once.
+func (w *sickWorld) strike() {
+	if w.struck {
+		return
+	}
+
+	w.struck = true
+	w.step.disturbed = w.drawn.trouble != noTrouble
+	w.moves.Store(0)
+
+	switch w.drawn.trouble {
+	case oneMachine:
+		w.sicken(w.chooseVictim())
+	case allSlow:
+		w.slowEverything()
+	case allCrash:
+		w.crashEverything()
+	case noTrouble:
+	}
+}
+
+// chooseVictim favors the leader.
+func (w *sickWorld) chooseVictim() *machine {
+	m, wantLeader := pick(w.faults, w.machines...), chance(w.faults, 25)
+
+	for _, other := range w.machines {
+		if wantLeader && other.name == w.leader {
+			m = other
+		}
+	}
+
+	w.victim.Store(m)
+	w.notef("FAULT the sick machine is %s of release %v; last known leader: %s", m, m.release, w.leader)
+
+	return m
+}
+
+// sicken puts the course on the agenda.
+func (w *sickWorld) sicken(m *machine) {
+	var (
+		c     = w.drawn.course
+		cures []func()
+		last  time.Duration
+	)
+
+	for _, s := range c.symptoms {
+		last = s.at
+
+		w.after(s.at, func() {
+			w.restartBounds(0)
+
+			undo := s.begin(w, m)
+			cure := func() {
+				if undo != nil {
+					w.notef("FAULT ends: %s", s.name)
+					undo()
+					undo = nil
+				}
+			}
+
+			if cures = append(cures, cure); s.span > 0 {
+				w.after(s.span, cure)
+			}
+		})
+	}
+
+	end := func() {
+		if c.dies {
+			w.die(m)
+		}
+
+		for _, cure := range cures {
+			cure()
+		}
+	}
+
+	w.after(last+c.end, func() {
+		if c.chronic {
+			w.afterRecovery(end)
+		} else {
+			end()
+		}
+	})
+}
+
+// die destroys a machine with its disk. Its peers get resets, or hear nothing.
+func (w *sickWorld) die(m *machine) {
+	silent := chance(w.faults, 60)
+	w.notef("FAULT %s dies with its disk; silently: %t", m, silent)
+	w.restartBounds(0)
+
+	if silent {
+		w.changeLinks(func(l *linkFaults) { l.gone = w.addrOf(m) })
+	}
+
+	w.kill(0, m)
+	w.replaceDead(m)
+}
+
+// A linkSet selects directions of the links of one machine. The zero value selects none.
+type linkSet struct {
+	host, peer netip.Addr // without a peer: all peers
+	in, out    bool
+}
+
+func (s linkSet) has(from, to netip.Addr) bool {
+	reaches := func(other netip.Addr) bool { return other != s.host && (!s.peer.IsValid() || other == s.peer) }
+
+	return (s.out && from == s.host && reaches(to)) || (s.in && to == s.host && reaches(from))
+}
+
+// linkFaults are the current faults of the network. A published value is never changed.
+type linkFaults struct {
+	slow, lossy, cut linkSet
+	delay, jitter    time.Duration // of slow
+	loss             float64       // of lossy
+	everywhere       time.Duration // added to all links
+	gone             netip.Addr
+}
+
+func (w *sickWorld) addrOf(m *machine) netip.Addr { return netip.MustParseAddr(w.networkHost(m).IP()) }
+
+func (w *sickWorld) installLinks() {
+	w.links.Store(&linkFaults{})
+	w.changeLinks(func(*linkFaults) {})
+}
+
+func (w *sickWorld) changeLinks(change func(*linkFaults)) {
+	l, network := *w.links.Load(), memnet.Of(w.cluster)
+	change(&l)
+	w.links.Store(&l)
+
+	network.Delay(func(from, to netip.Addr) time.Duration {
+		switch {
+		case from == to:
+			return 0
+		case l.slow.has(from, to):
+			return l.delay + rand.N(l.jitter+1)
+		}
+
+		return w.drawn.Latency + l.everywhere
+	})
+	network.Lose(func(from, to netip.Addr) float64 {
+		if l.lossy.has(from, to) {
+			return l.loss
+		}
+
+		return 0
+	})
+	network.CutWhere(func(way memnet.Way) bool {
+		return l.cut.has(way.From, way.To) || way.From == l.gone || way.To == l.gone
+	})
+}
+
+// drawLinks selects links of a machine, and notes what happens to them.
+func (w *sickWorld) drawLinks(m *machine, what string) linkSet {
+	s, peers := linkSet{host: w.addrOf(m)}, "all"
+
+	if chance(w.faults, 30) {
+		peer := pick(w.faults, without(w.machines, m)...)
+		s.peer, peers = w.addrOf(peer), peer.name
+	}
+
+	way := pick(w.faults, "to and from", "to and from", "to", "from")
+	s.out, s.in = way != "from", way != "to"
+	w.notef("FAULT the links of %s %s %s %s", m, way, peers, what)
+
+	return s
+}
+
+func (w *sickWorld) slowLinks(m *machine) func() {
+	delay := pick[time.Duration](w.faults, 150, 400, 600, 600, 1200, 3000) * time.Millisecond
+	jitter := pick(w.faults, 0, 0, delay)
+	s := w.drawLinks(m, fmt.Sprintf("take %v, and up to %v more", delay, jitter))
+	w.changeLinks(func(l *linkFaults) { l.slow, l.delay, l.jitter = s, delay, jitter })
+
+	return func() { w.changeLinks(func(l *linkFaults) { l.slow = linkSet{} }) }
+}
+
+func (w *sickWorld) lossyLinks(m *machine) func() {
+	percent := pick(w.faults, 5, 15, 30, 50)
+	s := w.drawLinks(m, fmt.Sprintf("lose %d%%", percent))
+	w.changeLinks(func(l *linkFaults) { l.lossy, l.loss = s, float64(percent)/100 })
+
+	return func() { w.changeLinks(func(l *linkFaults) { l.lossy = linkSet{} }) }
+}
+
+// repeatedly calls f at random intervals until it is cured.
+func (w *sickWorld) repeatedly(interval time.Duration, f func()) (cure func()) {
+	var (
+		cured bool
+		again func()
+	)
+
+	again = func() {
+		if !cured {
+			f()
+			w.after(interval/4+upTo(w.faults, interval), again)
+		}
+	}
+	again()
+
+	return func() { cured = true }
+}
+
+func (w *sickWorld) cutLinks(m *machine) func() {
+	heal := func() { w.changeLinks(func(l *linkFaults) { l.cut = linkSet{} }) }
+
+	if chance(w.faults, 75) {
+		s := w.drawLinks(m, "are cut")
+		w.changeLinks(func(l *linkFaults) { l.cut = s })
+
+		return heal
+	}
+
+	s, other := w.drawLinks(m, "flap"), linkSet{}
+	stop := w.repeatedly(2*time.Second, func() {
+		w.changeLinks(func(l *linkFaults) { l.cut = s })
+		s, other = other, s
+	})
+
+	return func() { stop(); heal() }
+}
+
+func (w *sickWorld) resetConnections(m *machine) func() {
+	interval := pick(w.faults, 300*time.Millisecond, time.Second, 4*time.Second)
+	s := w.drawLinks(m, fmt.Sprint("are reset about every ", interval))
+
+	return w.repeatedly(interval, func() { memnet.Of(w.cluster).Reset(func(way memnet.Way) bool { return s.has(way.From, way.To) }) })
+}
+
+// pause holds the machine's traffic and disk. Its timers still fire, which the simulation cannot prevent.
+func (w *sickWorld) pause(m *machine) func() {
+	w.notef("FAULT %s pauses", m)
+	w.networkHost(m).Freeze()
+	m.stalls.Add(1)
+
+	return func() {
+		m.stalls.Add(-1)
+		w.networkHost(m).Thaw()
+	}
+}
+
+func (w *sickWorld) setSyncTime(m *machine, d time.Duration) {
+	m.syncDelay.Store(int64(d))
+	w.networkHost(m).SyncTime.Store(int64(d))
+}
+
+func (w *sickWorld) slowDisk(m *machine) func() {
+	delay := pick[time.Duration](w.faults, 200, 700, 1500, 3000) * time.Millisecond
+	w.notef("FAULT the syncs of %s take %v", m, delay)
+	w.setSyncTime(m, delay)
+
+	return func() { w.setSyncTime(m, 0) }
+}
+
+func (w *sickWorld) stallDisk(m *machine) func() {
+	w.notef("FAULT the disk of %s stalls", m)
+	m.stalls.Add(1)
+	w.networkHost(m).SyncTime.Store(int64(10 * time.Second))
+
+	return func() {
+		m.stalls.Add(-1)
+		w.networkHost(m).SyncTime.Store(m.syncDelay.Load())
+	}
+}
+
+func (w *sickWorld) fillDisk(m *machine) func() {
+	left := pick[int64](w.faults, 0, 0, reserveBytes/8)
+	w.notef("FAULT the volume of %s has %d MiB left", m, left>>20)
+	m.filled.Store(volumeBytes - left)
+
+	if left == 0 && !w.broken {
+		m.disk.Inject(memstore.Faults{Write: store.ErrFull})
+	}
+
+	return func() {
+		if m.filled.Store(0); !w.broken {
+			m.disk.Inject(memstore.Faults{})
+		}
+	}
+}
+
+func (w *sickWorld) breakStore(m *machine) func() {
+	failure := pick(w.faults, store.ErrUnavailable, store.ErrDamaged)
+	faults := memstore.Faults{Write: failure, Read: pick(w.faults, failure, failure, nil)}
+	w.notef("FAULT the store of %s fails for good: %v; reads too: %t", m, failure, faults.Read != nil)
+	w.broken = true
+	m.disk.Inject(faults)
+
+	return nil
+}
+
+// flipBits damages some of the records in the machine's store, of whatever type.
+func (w *sickWorld) flipBits(m *machine) func() {
+	var damaged []string
+
+	percent, reader := pick(w.faults, 5, 20, 60), m.disk.Open()
+	defer reader.Close()
+
+	for shard := range segue.ShardID(w.Shards) {
+		page, _ := reader.Scan(w.t.Context(), shard, store.Query{KeysOnly: true}) // a broken store lists nothing
+
+		for _, record := range page.Records {
+			if chance(w.faults, percent) && m.disk.Damage(shard, record.Key) {
+				damaged = append(damaged, fmt.Sprintf("%d:%q", shard, record.Key))
+			}
+		}
+	}
+
+	w.notef("FAULT %d records of %s are damaged: %.300s", len(damaged), m, strings.Join(damaged, " "))
+
+	return nil
+}
+
+func (w *sickWorld) crashVictim(m *machine) func() {
+	w.notef("FAULT %s crashes", m)
+	w.crash(pick(w.faults, 200*time.Millisecond, 2*time.Second, 7*time.Second), m)
+
+	return nil
+}
+
+// slowEverything delays all links, all disks, or both.
+func (w *sickWorld) slowEverything() {
+	delay := pick[time.Duration](w.faults, 150, 400, 600) * time.Millisecond
+	sync := pick[time.Duration](w.faults, 200, 700, 1500) * time.Millisecond
+	span := pick(w.faults, 5*time.Second, 12*time.Second, 20*time.Second)
+
+	switch w.faults.IntN(4) {
+	case 0:
+		delay = 0
+	case 1, 2:
+		sync = 0
+	}
+
+	set := func(delay, sync time.Duration) {
+		w.changeLinks(func(l *linkFaults) { l.everywhere = delay })
+
+		for _, m := range w.machines {
+			w.setSyncTime(m, sync)
+		}
+	}
+
+	w.notef("FAULT for %v, all links take %v more and all syncs %v", span, delay, sync)
+	w.restartBounds(span)
+	set(delay, sync)
+	w.after(span, func() { set(0, 0) })
+}
+
+// crashEverything is the only fault that may lose writes: those that the stores did not have to have yet.
+func (w *sickWorld) crashEverything() {
+	w.notef("FAULT all nodes crash")
+	w.oracle.excuseBetween(time.Now().Add(-node.DefaultAsyncBound-2*syncTime), time.Now())
+	w.restartBounds(2 * time.Second)
+	w.powerLoss(w.faults)
+}
+
+// A stallingStore blocks while the disk of its machine stalls.
+type stallingStore struct {
+	volume
+
+	wait func()
+}
+
+func (s stallingStore) Write(ctx context.Context, batches []store.Batch) error {
+	s.wait()
+
+	return s.volume.Write(ctx, batches)
+}
+
+func (s stallingStore) Get(ctx context.Context, shard segue.ShardID, key []byte) ([]byte, error) {
+	s.wait()
+
+	return s.volume.Get(ctx, shard, key)
+}
+
+func (s stallingStore) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (store.Page, error) {
+	s.wait()
+
+	return s.volume.Scan(ctx, shard, q)
+}
