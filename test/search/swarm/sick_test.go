@@ -3,6 +3,7 @@
 package swarm_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -108,6 +110,7 @@ type sickWorld struct {
 
 	old, fresh []*machine // the two sides of a deploy
 	manual     bool       // fresh nodes start without automatic rollouts
+	witnesses  []string
 	struck     bool
 	broken     bool         // the victim's store has failed for good
 	moves      atomic.Int32 // the faults begin after this many further changes of a shard's role
@@ -179,6 +182,7 @@ func (w *sickWorld) simulate() {
 	}
 
 	w.stirSleepers()
+	w.addWitnesses()
 	w.await("the first mirrors", func() error { return w.aside(callTimeout, w.mirrored) })
 	w.watchService()
 	w.sleep(time.Second + upTo(w.rand, 2*time.Second))
@@ -187,6 +191,34 @@ func (w *sickWorld) simulate() {
 	w.strike() // if the deploy has skipped the phase
 	w.awaitFaults()
 	w.auditPromise()
+}
+
+// addWitnesses adds an account to most shards, for [sickWorld.writeInBursts]. The other shards may stay idle.
+func (w *sickWorld) addWitnesses() {
+	for shard := range segue.ShardID(w.Shards) {
+		for i, wanted := 0, chance(w.rand, 80); wanted; i++ {
+			if address := fmt.Sprint("plain/witness", i); w.oracle.shard(address) == shard {
+				w.witnesses, wanted = append(w.witnesses, address), false
+			}
+		}
+	}
+
+	w.clients.sleepers = append(w.clients.sleepers, w.witnesses...)
+}
+
+// writeInBursts writes often to the witnesses for a while after each fault, when an unprotected write is most likely.
+func (w *sickWorld) writeInBursts() {
+	const burst = 7 * time.Second
+
+	for _, address := range w.witnesses {
+		w.clients.run(func(ctx context.Context) {
+			for serial := 0; clock.Pause(ctx, rand.N(400*time.Millisecond)); serial++ {
+				if time.Since(*w.graceFrom.Load()) < burst && w.clients.pauses.Load() == 0 {
+					w.post(ctx, address, post{ID: fmt.Sprint(address, "-", serial)}, serial%2 == 0)
+				}
+			}
+		})
+	}
 }
 
 // halt reports the result, and kills the nodes, which is cheaper than their drains.

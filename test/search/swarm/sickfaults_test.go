@@ -79,7 +79,9 @@ func drawCourse(r *rand.Rand) course {
 		urn = append(urn, slices.Repeat([]symptom{s}, s.weight)...)
 	}
 
-	c := course{chronic: chance(r, 30), dies: chance(r, 65), end: upTo(r, pick(r, 2*time.Second, 2*time.Second, 6*time.Second, 12*time.Second))}
+	c := course{chronic: chance(r, 30), dies: chance(r, 70)}
+	c.end = pick[time.Duration](r, 0, 1, 1, 1, 2, 2, 3, 4, 5, 6, 8, 11)*time.Second + upTo(r, time.Second)
+
 	if c.chronic {
 		c.end = pick(r, 8*time.Second, 8*time.Second, 15*time.Second, 35*time.Second)
 	}
@@ -88,7 +90,7 @@ func drawCourse(r *rand.Rand) course {
 		s := pick(r, urn...)
 		s.at = at
 
-		if !s.fatal && chance(r, 35) {
+		if !s.fatal && chance(r, 25) {
 			s.span = 1 + upTo(r, pick(r, 1500*time.Millisecond, 7*time.Second))
 		}
 
@@ -112,6 +114,7 @@ func (w *sickWorld) strike() {
 	w.struck = true
 	w.step.disturbed = w.drawn.trouble != noTrouble
 	w.moves.Store(0)
+	w.writeInBursts()
 
 	switch w.drawn.trouble {
 	case oneMachine:
@@ -152,6 +155,10 @@ func (w *sickWorld) sicken(m *machine) {
 		last = s.at
 
 		w.after(s.at, func() {
+			if !slices.Contains(w.machines, m) { // the deploy has deleted it
+				return
+			}
+
 			w.restartBounds(0)
 
 			undo := s.begin(w, m)
@@ -170,7 +177,7 @@ func (w *sickWorld) sicken(m *machine) {
 	}
 
 	end := func() {
-		if c.dies {
+		if c.dies && slices.Contains(w.machines, m) {
 			w.die(m)
 		}
 

@@ -211,7 +211,7 @@ func (w *sickWorld) inspect() (s admin.Status, err error) {
 			return err
 		}
 
-		return c.Events(ctx, admin.EventFilter{Since: w.lastEvent}, func(e admin.Event) error {
+		return c.Events(ctx, admin.EventFilter{Types: judgedEvents}, func(e admin.Event) error {
 			events = append(events, e)
 
 			return nil
@@ -223,7 +223,9 @@ func (w *sickWorld) inspect() (s admin.Status, err error) {
 
 	w.inspected, w.leader = max(w.inspected, s.Index), hostOf(s.Leader)
 
-	for _, e := range events {
+	seen := w.lastEvent
+
+	for _, e := range slices.DeleteFunc(events, func(e admin.Event) bool { return e.Index <= seen }) {
 		w.lastEvent = max(w.lastEvent, e.Index)
 		w.judgeEvent(e)
 	}
@@ -244,29 +246,25 @@ func hostOf(name string) string {
 	return host
 }
 
+var judgedEvents = []string{"member.suspended", "member.given_up", "shard.taken_over", "shard.unmirrored", "leader.elected", "rollout.phase"}
+
 func (w *sickWorld) judgeEvent(e admin.Event) {
 	at, victim, name := w.journal.clock(e.Time), w.victim.Load(), hostOf(e.Node)
 	left, deleted := w.departed[name]
 	healthy := (victim == nil || name != victim.name) && (!deleted || e.Time.Before(left)) && w.drawn.trouble != allCrash
 
+	w.notef("  at %s: %s", at, e.Text)
+
 	switch e.Type {
 	case "member.suspended", "member.given_up":
-		w.notef("  at %s: %s", at, e.Text)
-
 		if healthy && (w.drawn.trouble != allSlow || e.Type == "member.given_up") {
 			w.violatef("healthy machine", "at %s: %s", at, e.Text)
 		}
 	case "shard.taken_over":
-		w.notef("  at %s: %s", at, e.Text)
-
 		for _, shard := range e.Shards {
 			if w.failovers[shard]++; w.failovers[shard] > 1 && w.drawn.trouble == allSlow {
 				w.violatef("failover chain", "at %s, shard %d fails over again", at, shard)
 			}
-		}
-	case "leader.elected", "rollout.phase", "loss.recorded":
-		if w.struck {
-			w.notef("  at %s: %s", at, e.Text)
 		}
 	}
 }
