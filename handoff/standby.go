@@ -37,6 +37,9 @@ type MirroredShard struct {
 // because of it.
 const maxStandbyAttempts = 4
 
+// forgetStandbyAfter is the time without an attempt after which the failures with a standby no longer count.
+const forgetStandbyAfter = 2 * time.Minute
+
 // standbyCommitVersion is the first protocol version whose owners expect that a standby may commit its pairing.
 const standbyCommitVersion = 9
 
@@ -60,6 +63,10 @@ func (d *Driver) Skipped() {
 func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool) {
 	v, why := protocol.BorrowView(s.replica), "the shard moves to another node"
 
+	if now.Sub(s.standbys.until) > forgetStandbyAfter {
+		s.standbys = backoff{}
+	}
+
 	switch b := &s.standbys; {
 	case d.cfg.Switcher == nil || !v.Redundant || v.Unread || !protocol.MayUseStandby(s.replica):
 	case b.holds(to, now):
@@ -70,7 +77,9 @@ func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool)
 		why = "its replacement could not be synchronized first"
 	}
 
-	d.outOfSync(s, &Effect{Session: v.MirrorSession, Detail: why})
+	if moves := to == v.Assigned && !v.Held; moves || !v.MirrorMayStay {
+		d.outOfSync(s, &Effect{Session: v.MirrorSession, Detail: why})
+	}
 
 	return sessionKey{}, false
 }
@@ -114,7 +123,7 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 		d.step(s, func(r *Replica, at Moment, out *Effects) { protocol.Withdraw(r, e.Session, at, out) })
 
 		if unretryable {
-			s.standbys = backoff{with: to, attempts: maxStandbyAttempts}
+			s.standbys = backoff{with: to, attempts: maxStandbyAttempts, until: time.Now()}
 		}
 	})
 }

@@ -43,7 +43,7 @@ func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *owner
 		for id, s := range m.table.All() {
 			// A shard's state includes the status of its nodes, so it changes with them.
 			if t == ownership.TypeSetLevel || slices.ContainsFunc(r.Members, func(n segue.NodeID) bool {
-				return s.Owner == n || s.Assigned == n || s.AssignedMirror == n ||
+				return s.Owner == n || s.Assigned == n || s.AssignedMirror == n || s.Mirror.Node == n ||
 					(s.Session.ID != 0 && (s.Session.From == n || s.Session.To == n))
 			}) {
 				touched[id] = true

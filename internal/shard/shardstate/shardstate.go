@@ -37,6 +37,8 @@ type ShardState struct {
 	Divisible   bool
 	quarantined bool // the row belongs to a process that is or was quarantined
 	losses      ownership.LossSummary
+
+	mirrorMayStay bool // see [view.View]
 }
 
 // Of returns the state of a shard in t.
@@ -56,6 +58,10 @@ func Of(t *ownership.Table, id segue.ShardID) ShardState {
 
 	if a := t.Members[s.AssignedMirror]; t.Serves(s.AssignedMirror, a.Inc) && !a.Draining {
 		s.MirrorInc = a.Inc
+	}
+
+	if m := t.Members[s.Mirror.Node]; s.Mirror.Session != 0 {
+		s.mirrorMayStay = !m.Draining && m.Release == t.Members[s.Owner].Release
 	}
 
 	s.OwnerFenced = !s.Owner.IsZero() && !t.Live(s.Owner, s.OwnerInc)
@@ -86,8 +92,8 @@ func ViewOf(s *ShardState, index uint64, self view.Peer) view.View {
 		Recovered: s.LastOutcome == ownership.OutcomeRecovered, Known: s.Known, Lossy: s.Lost > 0 || s.losses.Unlisted,
 		Lossless: !s.losses.Unaccepted, Unaccepted: s.losses.Unaccepted,
 		Lost: s.Lost, Accepted: max(s.Accepted, s.losses.Accepted), Redundant: !s.AssignedMirror.IsZero(), OwnerFenced: s.OwnerFenced,
-		Mirror: view.Peer{Node: s.Mirror.Node, Inc: s.Mirror.Inc}, MirrorSession: s.Mirror.Session, Bake: s.Bake,
-		Process: s.Process, Divisible: s.Divisible, Unread: s.Cause == ownership.CauseStop,
+		Mirror: view.Peer{Node: s.Mirror.Node, Inc: s.Mirror.Inc}, MirrorSession: s.Mirror.Session, MirrorMayStay: s.mirrorMayStay,
+		Bake: s.Bake, Process: s.Process, Divisible: s.Divisible, Unread: s.Cause == ownership.CauseStop,
 		Unpaced: s.Pace.Off, MaxPause: time.Duration(s.Pace.MaxPause) * time.Millisecond,
 	}
 

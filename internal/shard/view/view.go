@@ -28,6 +28,8 @@ type View struct {
 	// made it the mirror, and whose stream carries its updates.
 	Mirror        Peer
 	MirrorSession segue.SessionID
+	// MirrorMayStay means that Mirror runs the owner's release and does not drain, so its replacement is optional.
+	MirrorMayStay bool
 	// AssignedMirror is the mirror that the shard should have, zero for none.
 	AssignedMirror Peer
 	// Redundant means that the table assigns the shard a mirror. It stays true while that node is draining or not
