@@ -167,6 +167,7 @@ type work struct {
 
 	shedAt     time.Time // when nodes that are low on memory were last checked
 	shedRounds int
+	mirrors    placement.MirrorBalancer
 
 	confirmed bool // [history.Mark], the no-op that records a new leader in the log, was proposed
 
@@ -323,7 +324,8 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.deferUnmirroring(t, placement.Mirrors(t, w.mirrored(t))); len(cmds) > 0 {
+	mirrored := w.mirrors.Keep(t, time.Now(), w.c.cfg.BalanceAfter, w.mirrored(t))
+	if cmds := w.deferUnmirroring(t, placement.Mirrors(t, mirrored)); len(cmds) > 0 {
 		return cmds
 	}
 
@@ -334,7 +336,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 	return append(w.dismiss(t), w.forget(t)...)
 }
 
-// balance moves shards away from nodes that are low on memory, or else evens out their numbers.
+// balance moves shards away from nodes that are low on memory, or else evens out the numbers of shards, and then of mirrors.
 func (w *work) balance(t *ownership.Table) []ownership.Command {
 	if time.Since(w.shedAt) >= shedEvery {
 		w.shedAt = time.Now()
@@ -345,7 +347,11 @@ func (w *work) balance(t *ownership.Table) []ownership.Command {
 		}
 	}
 
-	return placement.Balance(t, w.settled)
+	if cmds := placement.Balance(t, w.settled); len(cmds) > 0 {
+		return cmds
+	}
+
+	return w.mirrors.Round(t, time.Now())
 }
 
 // settled reports whether a member has been up long enough to take part in rebalancing. A node in a crash loop
@@ -392,7 +398,10 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 		w.hosted = time.Now()
 	}
 
-	if (len(hosts) < int(t.Expect) || w.c.sharedStoreJoins(t)) && time.Since(w.hosted) < placeAfter {
+	// A host that still opens its store would get none of the first mirrors.
+	opening := len(hosts) > 1 && slices.ContainsFunc(hosts, func(id segue.NodeID) bool { return t.Profiles[id].Unverified })
+
+	if (len(hosts) < int(t.Expect) || opening || w.c.sharedStoreJoins(t)) && time.Since(w.hosted) < placeAfter {
 		return nil
 	}
 

@@ -1,8 +1,8 @@
 // Package placement chooses nodes for shards when a cluster forms, a node drains or a node dies; services should
 // not import it.
 //
-// Its functions are pure: they read a table and return commands or nodes. Moves between
-// releases are decided by package rollout.
+// Its functions are pure: they read a table and return commands or nodes. Only [MirrorBalancer] has
+// state. Moves between releases are decided by package rollout.
 //
 // # Guarantees
 //

@@ -27,14 +27,10 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 
 	var (
 		hosts = mirrorHosts(t)
-		load  = Load{}
+		load  = mirrorLoadOf(t)
 		moves []ownership.Move
 		ends  = map[*ownership.Shard]bool{}
 	)
-
-	for i := range t.Shards {
-		load[t.Shards[i].AssignedMirror]++
-	}
 
 	for i := range t.Shards {
 		id, s := segue.ShardID(i), &t.Shards[i]
@@ -58,8 +54,7 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 
 		if to != s.AssignedMirror {
 			moves = append(moves, ownership.Move{Shard: id, To: to})
-			load[s.AssignedMirror]--
-			load[to]++
+			load.move(s, to)
 		}
 	}
 
@@ -119,7 +114,7 @@ func replaceable(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) b
 
 // mirrorOf returns the node that should mirror a shard. If there is no candidate, it returns the currently
 // assigned mirror.
-func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load Load) segue.NodeID {
+func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load mirrorLoad) segue.NodeID {
 	if sheddingMirror(t, s, hosts) {
 		return s.AssignedMirror
 	}
@@ -170,9 +165,7 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 		return s.AssignedMirror
 	}
 
-	return slices.MinFunc(prefer(Farthest(t, s.Owner, others), ofRelease), func(a, b segue.NodeID) int {
-		return cmp.Compare(load[a], load[b])
-	})
+	return load.least(s.Owner, prefer(Farthest(t, s.Owner, others), ofRelease))
 }
 
 // prefer narrows hosts, in place, to those that match, if any does.
