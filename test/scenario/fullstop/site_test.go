@@ -134,7 +134,7 @@ func (s *site) startWith(flags string, group ...*machine) {
 
 		cfg.Name, cfg.Machine = m.name, m.name
 		cfg.Release = "1.0.0"
-		cfg.Logger, cfg.Kinds = nil, []node.Kind{journalKind()}
+		cfg.Logger, cfg.Kinds = nil, append(metronomeKinds(), journalKind())
 		cfg.Network = testcluster.WithLocks{Locks: m.locks}
 
 		if m.store != nil {

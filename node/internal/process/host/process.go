@@ -117,9 +117,8 @@ func (h *Host) setTimers(p *process, list []handoff.Timer) {
 
 	list = slices.SortedFunc(slices.Values(list), func(a, b handoff.Timer) int { return cmp.Compare(a.Remaining, b.Remaining) })
 
-	for i, t := range list {
-		overdue := int64(i + 1 - len(list)) // overdue timers are due now, a nanosecond apart so that they keep their order
-		p.timers[t.ID] = &timer{p: p, id: t.ID, due: now + max(t.Remaining, overdue), body: t.Body, index: -1}
+	for _, t := range list { // an overdue timer keeps its time, from which a periodic one counts its next tick
+		p.timers[t.ID] = &timer{p: p, id: t.ID, due: now + max(t.Remaining, -int64(never)), body: t.Body, index: -1}
 		h.timers.arm(p.timers[t.ID])
 	}
 }
