@@ -139,11 +139,13 @@ func newSickWorld(t *testing.T, p sickPlan) *sickWorld {
 	return w
 }
 
-// configure replaces the settings of the swarm with the recommended ones. Only the rollout is shorter.
+// configure replaces the settings of the swarm with the recommended ones, as the chart has them. Only the rollout is shorter.
 func (w *sickWorld) configure(m *machine, r *run, cfg *node.Config) {
+	automatic := !w.manual && (slices.Contains(w.old, m) || slices.Contains(w.fresh, m)) // one that was stopped must not deploy itself
+
 	c, err := node.LoadConfig([]string{
-		"--production", "--durability=async", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
-		"--rollout-stages=50,100", "--rollout-stage-time=2s", "--rollout-bake=3s", fmt.Sprint("--auto-rollout=", !w.manual),
+		"--production", "--durability=async", "--successor-wait=2m", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
+		"--rollout-stages=50,100", "--rollout-stage-time=2s", "--rollout-bake=3s", fmt.Sprint("--auto-rollout=", automatic),
 	}, nil, io.Discard)
 	w.must(err)
 
