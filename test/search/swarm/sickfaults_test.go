@@ -6,13 +6,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -207,138 +205,6 @@ func (w *sickWorld) die(m *machine) {
 
 	w.kill(0, m)
 	w.replaceDead(m)
-}
-
-// A linkSet selects directions of the links of one machine. The zero value selects none.
-type linkSet struct {
-	host, peer netip.Addr // without a peer: all peers
-	in, out    bool
-}
-
-func (s linkSet) has(from, to netip.Addr) bool {
-	reaches := func(other netip.Addr) bool { return other != s.host && (!s.peer.IsValid() || other == s.peer) }
-
-	return (s.out && from == s.host && reaches(to)) || (s.in && to == s.host && reaches(from))
-}
-
-// linkFaults are the current faults of the network. A published value is never changed.
-type linkFaults struct {
-	slow, lossy, cut linkSet
-	delay, jitter    time.Duration // of slow
-	loss             float64       // of lossy
-	everywhere       time.Duration // added to all links
-	gone             netip.Addr
-}
-
-func (w *sickWorld) addrOf(m *machine) netip.Addr { return netip.MustParseAddr(w.networkHost(m).IP()) }
-
-func (w *sickWorld) installLinks() {
-	w.links.Store(&linkFaults{})
-	w.changeLinks(func(*linkFaults) {})
-}
-
-func (w *sickWorld) changeLinks(change func(*linkFaults)) {
-	l, network := *w.links.Load(), memnet.Of(w.cluster)
-	change(&l)
-	w.links.Store(&l)
-
-	network.Delay(func(from, to netip.Addr) time.Duration {
-		switch {
-		case from == to:
-			return 0
-		case l.slow.has(from, to):
-			return l.delay + rand.N(l.jitter+1)
-		}
-
-		return w.drawn.Latency + l.everywhere
-	})
-	network.Lose(func(from, to netip.Addr) float64 {
-		if l.lossy.has(from, to) {
-			return l.loss
-		}
-
-		return 0
-	})
-	network.CutWhere(func(way memnet.Way) bool {
-		return l.cut.has(way.From, way.To) || way.From == l.gone || way.To == l.gone
-	})
-}
-
-// drawLinks selects links of a machine, and notes what happens to them.
-func (w *sickWorld) drawLinks(m *machine, what string) linkSet {
-	s, peers := linkSet{host: w.addrOf(m)}, "all"
-
-	if chance(w.faults, 30) {
-		peer := pick(w.faults, without(w.machines, m)...)
-		s.peer, peers = w.addrOf(peer), peer.name
-	}
-
-	way := pick(w.faults, "to and from", "to and from", "to", "from")
-	s.out, s.in = way != "from", way != "to"
-	w.notef("FAULT the links of %s %s %s %s", m, way, peers, what)
-
-	return s
-}
-
-func (w *sickWorld) slowLinks(m *machine) func() {
-	delay := pick[time.Duration](w.faults, 150, 400, 600, 600, 1200, 3000) * time.Millisecond
-	jitter := pick(w.faults, 0, 0, delay)
-	s := w.drawLinks(m, fmt.Sprintf("take %v, and up to %v more", delay, jitter))
-	w.changeLinks(func(l *linkFaults) { l.slow, l.delay, l.jitter = s, delay, jitter })
-
-	return func() { w.changeLinks(func(l *linkFaults) { l.slow = linkSet{} }) }
-}
-
-func (w *sickWorld) lossyLinks(m *machine) func() {
-	percent := pick(w.faults, 5, 15, 30, 50)
-	s := w.drawLinks(m, fmt.Sprintf("lose %d%%", percent))
-	w.changeLinks(func(l *linkFaults) { l.lossy, l.loss = s, float64(percent)/100 })
-
-	return func() { w.changeLinks(func(l *linkFaults) { l.lossy = linkSet{} }) }
-}
-
-// repeatedly calls f at random intervals until it is cured.
-func (w *sickWorld) repeatedly(interval time.Duration, f func()) (cure func()) {
-	var (
-		cured bool
-		again func()
-	)
-
-	again = func() {
-		if !cured {
-			f()
-			w.after(interval/4+upTo(w.faults, interval), again)
-		}
-	}
-	again()
-
-	return func() { cured = true }
-}
-
-func (w *sickWorld) cutLinks(m *machine) func() {
-	heal := func() { w.changeLinks(func(l *linkFaults) { l.cut = linkSet{} }) }
-
-	if chance(w.faults, 75) {
-		s := w.drawLinks(m, "are cut")
-		w.changeLinks(func(l *linkFaults) { l.cut = s })
-
-		return heal
-	}
-
-	s, other := w.drawLinks(m, "flap"), linkSet{}
-	stop := w.repeatedly(2*time.Second, func() {
-		w.changeLinks(func(l *linkFaults) { l.cut = s })
-		s, other = other, s
-	})
-
-	return func() { stop(); heal() }
-}
-
-func (w *sickWorld) resetConnections(m *machine) func() {
-	interval := pick(w.faults, 300*time.Millisecond, time.Second, 4*time.Second)
-	s := w.drawLinks(m, fmt.Sprint("are reset about every ", interval))
-
-	return w.repeatedly(interval, func() { memnet.Of(w.cluster).Reset(func(way memnet.Way) bool { return s.has(way.From, way.To) }) })
 }
 
 // pause holds the machine's traffic and disk. Its timers still fire, which the simulation cannot prevent.
