@@ -12,5 +12,8 @@
 // TestReach instead enumerates the paths by which state enters service on a node, and takes each with a process in each
 // condition, such as quarantined or passive; see "make reach".
 //
+// TestSickMachine runs the recommended set-up while one machine misbehaves in any way. It excuses no loss, and has no
+// operator; see "make sick".
+//
 // The package contains only tests. "make scenarios" runs a few seeds, and "make swarm" more.
 package swarm

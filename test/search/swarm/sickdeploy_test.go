@@ -202,16 +202,17 @@ func (w *sickWorld) remove(side *[]*machine) {
 		group := shuffled(w.rand, *side)[:min(batch, len(*side))]
 		*side = without(*side, group...)
 
-		if w.drawn.trouble == allCrash { // a node that is killed in its drain returns with its disk
-			w.retire(group...)
-		} else {
-			w.terminate(group)
+		for group = w.terminate(group); len(group) > 0; group = w.terminate(group) {
+			w.start(group...)
+			w.awaitHealed()
+			w.sleep(5 * time.Second)
 		}
 	}
 }
 
 // terminate deletes machines as Kubernetes does: whatever their exit status, and by force after the grace period.
-func (w *sickWorld) terminate(group []*machine) {
+// It spares and returns those that a crash of all nodes has hit, because that crash destroys no disk.
+func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 	w.inspect() // a later node may lack the events so far
 	w.notef("stop and delete %v", group)
 
@@ -229,13 +230,21 @@ func (w *sickWorld) terminate(group []*machine) {
 				w.kill(0, m)
 			}
 
-			if m.run == nil {
+			switch {
+			case m.run != nil:
+				continue
+			case w.drawn.trouble == allCrash && errors.Is(m.exit, errKilled):
+				spared = append(spared, m)
+			default:
 				w.departed[m.name] = time.Now()
 				w.discard(m)
-				group = without(group, m)
 			}
+
+			group = without(group, m)
 		}
 	}
+
+	return spared
 }
 
 // replaceDead starts another machine in place of one that died, unless that one was being removed.

@@ -325,12 +325,26 @@ func (w *sickWorld) slowEverything() {
 	w.after(span, func() { set(0, 0) })
 }
 
-// crashEverything is the only fault that may lose writes: those that the stores did not have to have yet.
+// crashEverything is the only fault that may lose writes: those of the last async bound. Slow disks make use of that bound.
+// They also stop the acknowledgements up to two syncs before the crash.
 func (w *sickWorld) crashEverything() {
-	w.notef("FAULT all nodes crash")
-	w.oracle.excuseBetween(time.Now().Add(-node.DefaultAsyncBound-2*syncTime), time.Now())
-	w.restartBounds(2 * time.Second)
-	w.powerLoss(w.faults)
+	sync := pick[time.Duration](w.faults, 0, 0, 300, 700) * time.Millisecond
+	lead := 4 * sync
+
+	for _, m := range w.machines {
+		w.setSyncTime(m, sync)
+	}
+
+	w.restartBounds(lead + 2*time.Second)
+	w.after(lead, func() {
+		w.notef("FAULT all nodes crash; syncs have taken %v for %v", sync, lead)
+		w.oracle.excuseBetween(time.Now().Add(-node.DefaultAsyncBound-2*(sync+syncTime)), time.Now())
+		w.powerLoss(w.faults)
+
+		for _, m := range w.machines {
+			w.setSyncTime(m, 0)
+		}
+	})
 }
 
 // A stallingStore blocks while the disk of its machine stalls.
