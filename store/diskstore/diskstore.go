@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -47,9 +48,31 @@ type Store struct {
 	writer chan struct{} // write lock; a channel, so that a context can cancel the wait
 	bound  store.Cluster // guarded by writer
 	log    writeLog      // guarded by writer
+	closed bool          // guarded by writer
+
+	swap sync.RWMutex               // excludes readers while [Store.Rebuild] replaces db
+	last atomic.Pointer[lastCommit] // of db
 
 	changes atomic.Pointer[overlay] // includes every change that is logged but not yet folded
 	space   spaceMeter
+}
+
+// A lastCommit identifies the newest version of the B+tree.
+type lastCommit struct {
+	id   int
+	root uint64
+}
+
+var errWentBack = fmt.Errorf("%w: the meta page of the last commit is unreadable", store.ErrDamaged)
+
+// check refuses a transaction that bbolt has begun from the commit before c, as it does if the meta page of c is damaged.
+// A reader must obtain c before its transaction.
+func (c *lastCommit) check(tx *bbolt.Tx) error {
+	if tx.ID() < c.id || (tx.Writable() && tx.ID() == c.id) {
+		return errWentBack
+	}
+
+	return nil
 }
 
 var _ store.Store = (*Store)(nil)
@@ -65,6 +88,7 @@ func (s *Store) Close() error {
 	s.writer <- struct{}{}
 	defer func() { <-s.writer }()
 
+	s.closed = true
 	err := s.closeLog()
 
 	if s.db.NoFreelistSync {
@@ -83,13 +107,28 @@ func (s *Store) closeFile() error {
 	return s.db.Close()
 }
 
-// view runs f in a read transaction.
+// view runs f in a read transaction. The caller holds s.swap.
 func (s *Store) view(ctx context.Context, f func(tx *bbolt.Tx) error) error {
 	if err := ctx.Err(); err != nil {
 		return classify(s.path, err)
 	}
 
-	return classify(s.path, guarded(func() error { return s.db.View(f) }))
+	return classify(s.path, s.viewLast(f))
+}
+
+// viewLast runs f on the last commit. The caller holds s.swap or s.writer.
+func (s *Store) viewLast(f func(tx *bbolt.Tx) error) error {
+	last := s.last.Load()
+
+	return guarded(func() error {
+		return s.db.View(func(tx *bbolt.Tx) error {
+			if err := last.check(tx); err != nil {
+				return err
+			}
+
+			return f(tx)
+		})
+	})
 }
 
 // update folds the log and runs f in one write transaction, which it syncs.
@@ -126,11 +165,15 @@ func (s *Store) commit(maxFree int, f func(tx *bbolt.Tx) error) error {
 
 		defer func() { _ = tx.Rollback() }() // fails only if the transaction has ended
 
+		if err := s.last.Load().check(tx); err != nil {
+			return err
+		}
+
 		if err := f(tx); err != nil {
 			return err
 		}
 
-		tx.OnCommit(s.countPages)
+		tx.OnCommit(s.committed)
 
 		return tx.Commit()
 	})

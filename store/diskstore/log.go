@@ -98,19 +98,17 @@ func (s *Store) writeLogged(batches []store.Batch) bool {
 		count   int
 	)
 
-	err := guarded(func() error {
-		return s.db.View(func(tx *bbolt.Tx) error {
-			if raised, err := fence(tx.Bucket([]byte(bucketTokens)), batches); err != nil || len(raised) > 0 {
-				return errors.Join(err, errRaisesToken)
-			}
+	err := s.viewLast(func(tx *bbolt.Tx) error {
+		if raised, err := fence(tx.Bucket([]byte(bucketTokens)), batches); err != nil || len(raised) > 0 {
+			return errors.Join(err, errRaisesToken)
+		}
 
-			v, err := newSnapshot(tx, changes)
-			if err == nil {
-				entry, count, err = buildEntry(v, l.mark, batches, l.entryBytes)
-			}
+		v, err := newSnapshot(tx, changes)
+		if err == nil {
+			entry, count, err = buildEntry(v, l.mark, batches, l.entryBytes)
+		}
 
-			return err
-		})
+		return err
 	})
 	if err != nil || l.append(entry) != nil {
 		return false

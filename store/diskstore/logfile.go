@@ -102,7 +102,7 @@ func damagedLog(name, problem string) error {
 	return fmt.Errorf("%w: its log %s %s; %s", store.ErrDamaged, filepath.Base(name), problem, logRemedy)
 }
 
-const logRemedy = "acknowledged writes may be missing: restore the original files, or move the whole directory away"
+const logRemedy = "acknowledged writes may be missing: restore the original files"
 
 // oneFile is a [types.VFS] in which every name stands for the same file.
 type oneFile struct {

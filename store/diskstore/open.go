@@ -66,7 +66,7 @@ func Open(path string, opts Options) (*Store, error) {
 	}
 
 	s.space.volume = func() (free, total int64) { return volumeOf(path) }
-	s.countPages()
+	s.committed()
 	s.MeasureSpace()
 
 	return s, nil
@@ -157,46 +157,58 @@ func inspect(path string) error {
 	})
 }
 
+// metaPages are the first two pages of a file, each of which describes a commit.
+type metaPages []byte
+
+// Offsets in a meta page.
+const metaStart, metaRoot, metaFreelist, metaSize, metaTxID, metaChecksum = 16, 32, 48, 56, 64, 72
+
+func (m metaPages) field(page, offset int) uint64 {
+	return binary.NativeEndian.Uint64(m[page*pageSize+offset:])
+}
+
+func (m metaPages) intact(page int) bool {
+	sum := fnv.New64a()
+	_, _ = sum.Write(m[page*pageSize:][metaStart:metaChecksum]) // never fails
+
+	return sum.Sum64() == m.field(page, metaChecksum)
+}
+
+func (m metaPages) latest() int {
+	if m.field(1, metaTxID) > m.field(0, metaTxID) {
+		return 1
+	}
+
+	return 0
+}
+
 // readMeta verifies both of bbolt's meta pages. With one of them damaged, bbolt would silently
 // continue from the other, which may precede an acknowledged write. A meta record lies within
 // one sector, so a power loss does not tear it.
 func readMeta(path string) (hasFreelist bool, err error) {
-	// Offsets in a meta page.
-	const start, freelist, pages, txid, checksum = 16, 48, 56, 64, 72
-
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
 
-	head := make([]byte, 2*pageSize)
+	head := make(metaPages, 2*pageSize)
 	if _, err := f.ReadAt(head, 0); errors.Is(err, io.EOF) {
 		return false, fmt.Errorf("%w: the file is truncated", store.ErrDamaged)
 	} else if err != nil {
 		return false, err
 	}
 
-	field := func(page, offset int) uint64 { return binary.NativeEndian.Uint64(head[page*pageSize+offset:]) }
-
 	for page := range 2 {
-		sum := fnv.New64a()
-		_, _ = sum.Write(head[page*pageSize:][start:checksum]) // never fails
-
-		if sum.Sum64() != field(page, checksum) {
+		if !head.intact(page) {
 			return false, fmt.Errorf("%w: checksum mismatch in meta page %d", store.ErrDamaged, page)
 		}
 	}
 
-	latest := 0
-	if field(1, txid) > field(0, txid) {
-		latest = 1
-	}
-
 	info, err := f.Stat()
-	if err == nil && uint64(info.Size()) < field(latest, pages)*pageSize {
+	if err == nil && uint64(info.Size()) < head.field(head.latest(), metaSize)*pageSize {
 		err = fmt.Errorf("%w: the file is truncated", store.ErrDamaged)
 	}
 
-	return field(latest, freelist) != math.MaxUint64, err
+	return head.field(head.latest(), metaFreelist) != math.MaxUint64, err
 }

@@ -13,6 +13,9 @@ import (
 
 // Cluster implements [store.Reader].
 func (s *Store) Cluster(ctx context.Context) (c store.Cluster, err error) {
+	s.swap.RLock()
+	defer s.swap.RUnlock()
+
 	err = s.view(ctx, func(tx *bbolt.Tx) error {
 		b, err := getBinding(tx)
 		c = b.Current
@@ -25,6 +28,9 @@ func (s *Store) Cluster(ctx context.Context) (c store.Cluster, err error) {
 
 // read runs f on the current records.
 func (s *Store) read(ctx context.Context, f func(v snapshot) error) error {
+	s.swap.RLock()
+	defer s.swap.RUnlock()
+
 	changes := s.changes.Load()
 
 	return s.view(ctx, func(tx *bbolt.Tx) error {

@@ -54,12 +54,13 @@ func (s *Store) MeasureSpace() Space {
 	return space
 }
 
-// countPages updates the counts of free pages. It must be called after each commit.
-func (s *Store) countPages() {
+// committed notes the last commit, and updates the counts of free pages. It must be called after each commit.
+func (s *Store) committed() {
 	var size int64
 
 	_ = s.db.View(func(tx *bbolt.Tx) error { // it fails only if the file is closed
 		size = tx.Size()
+		s.last.Store(&lastCommit{id: tx.ID(), root: uint64(tx.Cursor().Bucket().Root())})
 
 		return nil
 	})
