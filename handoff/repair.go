@@ -2,6 +2,7 @@ package handoff
 
 import (
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
@@ -17,4 +18,32 @@ func (d *Driver) Queued(shard segue.ShardID, addr segue.Address) (n int) {
 	d.InspectAt(shard, addr, func(r *Replica) { n = protocol.Queued(r, addr) })
 
 	return n
+}
+
+// A Held describes a replica's copy of a process. See [protocol.Held].
+type Held = protocol.Held
+
+// Holding calls f, under the shard's lock, with this node's copy of a process and the replica that has it.
+func (d *Driver) Holding(shard segue.ShardID, addr segue.Address, f func(r *Replica, h *Held)) {
+	d.at(shard, addr, func(r *Replica, at Moment, _ *Effects) { f(r, new(protocol.Holding(r, addr, at.Now))) })
+}
+
+// Mend reports that the stored record of a process is damaged, and returns whether the owner stores it again from memory.
+// See [protocol.Mend].
+func (d *Driver) Mend(shard segue.ShardID, addr segue.Address) (saves bool) {
+	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { saves = protocol.Mend(r, addr, at, out) })
+
+	return saves
+}
+
+// Remark stores the markers of a shard again, and reports whether it could. See [protocol.Remark].
+func (d *Driver) Remark(shard segue.ShardID) (written bool) {
+	d.with(shard, func(r *Replica, _ Moment, _ *Effects) { written = protocol.Remark(r) })
+
+	return written
+}
+
+// Verified reports the outcome of [Storage].Verify: why the stored copy is unusable, or "" if it is intact.
+func (d *Driver) Verified(shard segue.ShardID, id segue.SessionID, fault string) {
+	d.with(shard, func(r *Replica, _ Moment, out *Effects) { protocol.Verified(r, id, frame.Clip(fault), out) })
 }

@@ -96,7 +96,7 @@ func (r *Replica) completeAsCopy() {
 // echo answers the empty roster by which the source says that it has sent every process. The answer, also an empty
 // roster, leaves once those processes are stored.
 func (r *Replica) echo(out *Effects) {
-	if r.cfg.Storage != nil && r.target.whole && !r.declines(out) {
+	if r.cfg.Storage != nil && r.target.whole && !r.target.verifying && !r.declines(out) {
 		r.completeAsCopy()
 		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, !r.shared(), out)
 	}
@@ -137,6 +137,7 @@ func (r *Replica) beginCopy() {
 	r.notePeerStore(r.session.From)
 	r.disk.withheld, r.disk.epoch = nil, r.view.Epoch
 	r.disk.private = r.cfg.Storage.Shared && r.disk.peerDiffers
+	r.verifyCopy()
 
 	if (r.shared() && !r.disk.peerStores) || (!r.shared() && !r.target.upToDate) {
 		r.clearCopy(disposal.Proof{})

@@ -16,6 +16,8 @@ type target struct {
 	claimed  bool            // this node has proposed the session's Commit or Abort itself; see [Replica.claim]
 	came     Tally           // counts the processes that were cut over
 
+	verifying bool // the echo waits for [Verified]
+
 	// Data that has arrived ahead of the cutover of its processes.
 	blocks map[uint32]checkedBlock
 	chunks map[segue.Address]bool

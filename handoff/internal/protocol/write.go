@@ -45,6 +45,8 @@ type Storage struct {
 	KeepsPassive func(peer view.Peer, kind string) bool
 	// Fetch starts to read passive processes. If it is nil, all processes stay in memory.
 	Fetch func(f Fetch)
+	// Verify starts to check the stored copy of a mirror for a swap, which waits for [Verified]. It may be nil.
+	Verify func(shard segue.ShardID, session segue.SessionID)
 
 	// Covers is set if the store supports [WriteCoverage].
 	Covers bool
