@@ -29,7 +29,7 @@ func (s *Subsystem) Offer(ctx context.Context) (segue.Incarnation, []segue.Shard
 }
 
 // Standings describes the copies that this node can resume. A checkpoint leaves out passive processes, so beside an
-// embedded store it counts only for the shards that are complete there.
+// embedded store it counts only for the shards that are complete there, and not damaged.
 func (s *Subsystem) Standings() map[segue.ShardID]coverage.Standing {
 	saved := s.Restorer.Standings()
 
@@ -40,7 +40,7 @@ func (s *Subsystem) Standings() map[segue.ShardID]coverage.Standing {
 
 	stored := w.Standings()
 	for id := range stored {
-		if standing, checkpointed := saved[id]; checkpointed {
+		if standing, checkpointed := saved[id]; checkpointed && (!stored[id].Lacking || stored[id].Position.Known()) {
 			stored[id] = standing
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/checkpoint"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/process"
@@ -49,14 +50,15 @@ type Subsystem struct {
 	// Flush returns when the store has every acknowledged turn. It is nil if no kind is durable.
 	Flush func(context.Context) error
 
-	file *diskstore.Store // the embedded store, if the node has one
+	file      *diskstore.Store // the embedded store, if the node has one
+	recovered bool             // it was rebuilt at this start
 }
 
 // New opens the store and the retained copies, builds the subsystem, and registers its requests and loops with c.
 func New(cfg *Config, checkpoints *checkpoint.Dir, c *core.Subsystem, p *process.Subsystem) (*Subsystem, error) {
 	s := &Subsystem{Policy: cfg.Policy, Peers: &durable.Peers{}, Reserve: &durable.Reserve{}}
 
-	target, err := s.openStore(cfg, c.DataDir)
+	target, err := s.openStore(cfg, c)
 	if err != nil {
 		return nil, err
 	}
@@ -141,17 +143,29 @@ func (s *Subsystem) addWriter(cfg *Config, target store.Store, c *core.Subsystem
 		Images:     c.Images,
 		Lifecycle:  c.Lifecycle,
 		Retainer:   s.Retainer,
+		Requests:   c.Peers,
+		Offers:     c.Offers,
 		Fatal:      c.Fatal,
 		Log:        c.Log,
 		DataDir:    c.DataDir,
 		FenceEarly: cfg.FenceEarly,
 	})
 	w.Committed = c.Metrics.ObserveStore(w.Lag, w.Fault)
+	w.Repaired = c.Metrics.ObserveRepairs(durable.FromMemory, durable.FromPeer, durable.FromFile)
 	s.Writer, s.Flush = w, w.Flush
 	p.Host.Stored = w.Fetch
 
 	addPassivation(cfg, w, c, p)
+	durable.OpTwin.HandleFrom(c.Mux, w.ServeTwin)
 	c.AddTask("store", w.Run)
+
+	if s.recovered {
+		w.Repaired(durable.FromFile)
+	}
+
+	if s.Policy.Storage == ownership.StorageLocal {
+		c.AddPassiveLoop(w.Scrub)
+	}
 }
 
 func (s *Subsystem) addColdStart(c *core.Subsystem, p *process.Subsystem) {

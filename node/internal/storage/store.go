@@ -2,12 +2,15 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/core"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/diskstore"
@@ -36,13 +39,20 @@ func (cfg *Config) FirstGeneration() func(context.Context) (uint64, error) {
 }
 
 // openStore returns the configured store, or opens the embedded one. It returns nil if no kind is durable.
-func (s *Subsystem) openStore(cfg *Config, dataDir string) (target store.Store, err error) {
+func (s *Subsystem) openStore(cfg *Config, c *core.Subsystem) (target store.Store, err error) {
 	switch {
 	case cfg.Policy.Storage == ownership.StorageNone:
 	case cfg.Store != nil:
 		target = cfg.Store
 	default:
-		s.file, err = diskstore.Open(filepath.Join(dataDir, StoreFile), diskstore.Options{})
+		path := filepath.Join(c.DataDir, StoreFile)
+
+		// Without mirrors, only the original files can have the missing writes, so the node does not start.
+		s.file, err = diskstore.Open(path, diskstore.Options{})
+		if s.recovered = errors.Is(err, store.ErrDamaged) && hasMirrors(c.Kinds); s.recovered {
+			s.file, err = durable.Recover(context.Background(), path, c.Log, err) //nolint:forbidigo // New has no context
+		}
+
 		if err != nil {
 			return nil, fmt.Errorf("store: %w", err)
 		}
@@ -51,6 +61,16 @@ func (s *Subsystem) openStore(cfg *Config, dataDir string) (target store.Store, 
 	}
 
 	return target, nil
+}
+
+func hasMirrors(kinds kind.Set) bool {
+	for _, k := range kinds.Kinds {
+		if k.Mirrors > 0 {
+			return true
+		}
+	}
+
+	return false
 }
 
 // checkOwner returns an error if the store belongs to another node.

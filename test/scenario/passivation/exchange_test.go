@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
@@ -24,11 +23,7 @@ func (w *world) startWithDamagedMirror(release string) (owner, mirror *seguetest
 	w.awaitPassive(b, jars)
 	w.depositAll(a, "second", 2) // a pairing checks the states that it sends in blocks, but updates stay unchecked
 	w.awaitPassive(b, jars)
-
-	addr, _ := segue.ParseAddress(jar(0))
-	if !w.disk("b").Damage(segue.ShardOf(addr, shards), []byte("p"+jar(0)+"\x00")) {
-		w.Fatal("no record to damage")
-	}
+	w.damage("b", 0)
 
 	return a, b
 }
@@ -39,26 +34,12 @@ func TestExchangeWithADamagedMirror(t *testing.T) {
 
 		ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
 		w.check(err)
-		w.Eventually(func() error {
-			ro, err = w.Admin().Rollout(w.Context(), ro.Revision)
-			if err != nil || ro.Ledger.Moved != jars-1 || ro.Ledger.Quarantined != 1 {
-				return errors.Join(fmt.Errorf("the ledger is %+v", ro.Ledger), err)
-			}
 
-			return nil
-		})
+		if l := w.WaitRollout(ro.Revision).Ledger; l.Moved != jars || l.Quarantined > 0 {
+			w.Fatalf("the ledger is %+v, want %d moved processes", l, jars)
+		}
+
 		w.depositAll(b, "third", 3)
-		w.Advance(10 * time.Second) // the shard gets a mirror again
-
-		_, err = w.Admin().RetryProcess(w.Context(), jar(0))
-		w.check(err)
-		w.Eventually(func() error {
-			if list, err := w.Admin().Quarantined(w.Context()); err != nil || len(list) > 0 {
-				return errors.Join(fmt.Errorf("quarantined: %+v", list), err)
-			}
-
-			return nil
-		})
 		w.check(w.Stop(a))
 		w.awaitPassive(b, jars)
 
@@ -66,15 +47,13 @@ func TestExchangeWithADamagedMirror(t *testing.T) {
 			w.depositAll(b, id, int64(i+1))
 		}
 
-		if losses, err := w.Admin().Losses(w.Context()); err != nil || len(losses) > 0 {
-			w.Errorf("losses = %+v, %v, want none", losses, err)
-		}
+		w.wantNoLoss()
 	})
 }
 
 // An update replaces the damaged state, but not the request IDs that were stored with it.
 func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
-	for name, updates := range map[string]int{"exchanged at once": 1, "replaced at the next write": 2} {
+	for name, updates := range map[string]int{"exchanged at once": 1, "written again": 2} {
 		t.Run(name, func(t *testing.T) {
 			in(t, false, func(w *world) {
 				a, b := w.startWithDamagedMirror("2.0.0")
@@ -93,7 +72,7 @@ func TestDamagedMirrorRepeatsNoRequest(t *testing.T) {
 				ro, err = w.Admin().Rollout(w.Context(), ro.Revision)
 				w.check(err)
 
-				if l := ro.Ledger; l.Moved+l.Quarantined != jars || (updates > 1 && l.Quarantined > 0) {
+				if l := ro.Ledger; l.Moved != jars {
 					w.Errorf("the ledger is %+v", l)
 				}
 			})

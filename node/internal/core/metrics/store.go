@@ -35,3 +35,17 @@ func (m *Metrics) ObserveStore(lag func() time.Duration, fault func() error) fun
 		written.Add(float64(bytes))
 	}
 }
+
+// ObserveRepairs registers the counter of repairs of the store, and returns the function that counts one by its source.
+func (m *Metrics) ObserveRepairs(sources ...string) func(source string) {
+	repairs := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "segue_store_repairs_total", Help: "Damaged processes that were stored again, and rebuilds of the store's file.",
+	}, []string{"source"})
+	m.Registry.MustRegister(repairs)
+
+	for _, source := range sources {
+		repairs.WithLabelValues(source)
+	}
+
+	return func(source string) { repairs.WithLabelValues(source).Inc() }
+}

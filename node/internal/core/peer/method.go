@@ -48,5 +48,6 @@ const (
 	MethodReading                       // record the sender's measurements, and list the slow parts of the cluster
 	MethodUse                           // report whether it has clients, and which handlers it has called
 
+	MethodTwin // return its copy of a process whose record is damaged at the sender
 	endOfMethods
 )

@@ -52,10 +52,14 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 	w.oldest.Store(group[0].queued)
 	defer w.oldest.Store(0)
 
-	attempts := 0
+	attempts, rebuilt := 0, w.rebuilds.done.Load()
 
 	ok := w.retryStore(ctx, size, func(attempt context.Context) error {
 		attempts++
+
+		if w.rebuilds.done.Load() != rebuilt {
+			unsplit(group)
+		}
 
 		if err := w.prove(ctx, group); err != nil { // uses ctx, because retaining a large shard may outlast an attempt
 			return err
@@ -129,7 +133,14 @@ func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Con
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 
 	for {
+		w.rebuildIfDue(ctx)
+
 		err := w.attempt(ctx, size, call)
+		if broken(err) {
+			if w.rebuilds.wanted.Store(w.rebuilds.done.Load() + 1); w.rebuildIfDue(ctx) {
+				continue
+			}
+		}
 
 		switch {
 		case err == nil:
@@ -184,7 +195,7 @@ func (w *Writer) batches(group []job) []store.Batch {
 
 	for i := range group {
 		j := &group[i]
-		if j.fenced || !j.hasShard() {
+		if j.fenced || !j.hasShard() || (j.unlessRebuilt != nil && *j.unlessRebuilt != w.rebuilds.done.Load()) {
 			continue
 		}
 

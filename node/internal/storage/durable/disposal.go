@@ -23,6 +23,8 @@ import (
 // maxRetainedPerSweep limits the leftovers that one sweep may have to copy, because other writes wait meanwhile.
 const maxRetainedPerSweep = 8
 
+var errUnretained = errors.New("some of its processes could not be saved")
+
 // clears reports whether a job deletes the stored copy of a shard or of a quarantined process.
 func (w *Writer) clears(j *job) bool {
 	if j.Op == handoff.WriteLoad {
@@ -83,7 +85,7 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 	}
 
 	if err == nil && !saved.Proof.Valid() {
-		err = store.ErrDamaged
+		err = errUnretained
 	}
 
 	if err != nil {

@@ -89,6 +89,19 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 		found, damage, err = f.readProcess(ctx, request)
 	}
 
+	if damage != nil || found.Gap {
+		var repaired bool
+		if repaired, err = w.repairFromTwin(ctx, request.Shard, request.Process); repaired {
+			if err = w.flushBounded(ctx); err == nil {
+				found, damage, err = f.readProcess(ctx, request)
+			}
+		}
+	}
+
+	if broken(err) {
+		w.suspect(request.Shard)
+	}
+
 	switch {
 	case err != nil:
 		d.FetchFailed(request, err)
@@ -112,13 +125,15 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 func (f *Fetcher) readProcess(ctx context.Context, request handoff.Fetch) (found handoff.Stored, damage, err error) {
 	damage = store.ErrNotFound
 
-	err = f.writer.read(ctx, request.Shard, request.Process, func(p *storedProcess) error {
-		found, damage = f.writer.revive(p)
-		if errors.Is(damage, handoff.ErrEntryFormat) {
-			return damage
-		}
+	err = f.writer.readRebuilding(ctx, func() error {
+		return f.writer.read(ctx, request.Shard, request.Process, func(p *storedProcess) error {
+			found, damage = f.writer.revive(p)
+			if errors.Is(damage, handoff.ErrEntryFormat) {
+				return damage
+			}
 
-		return nil
+			return nil
+		})
 	})
 	if err != nil {
 		return found, nil, err
@@ -157,6 +172,11 @@ func (f *Fetcher) shard(ctx context.Context, request handoff.Fetch) {
 		return nil
 	})
 	flush()
+
+	if broken(err) {
+		w.suspect(request.Shard)
+	}
+
 	if err == nil {
 		d.Fetched(request, nil)
 	} else if clock.Pause(ctx, fetchRetry) {

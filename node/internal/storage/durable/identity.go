@@ -231,7 +231,7 @@ func (w *Writer) checkCurrent(ctx context.Context, t *ownership.Table) error {
 
 // checkPresent refuses an embedded store that was lost or emptied while it held the only copy of a shard.
 func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
-	if _, err := w.Store.Get(ctx, metaShard, nodeKey(w.Cluster.ID())); !errors.Is(err, store.ErrNotFound) {
+	if stored, lost, err := w.registration(ctx); len(stored) > 0 || lost || err != nil {
 		return err
 	}
 
@@ -239,7 +239,7 @@ func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
 		l := w.Cluster.Lineage(id)
 		stored := s.Owner == w.Cluster.ID() && l.Storage == ownership.StorageLocal && recordedPosition(t, s.OwnerInc) > 0
 
-		if stored && !l.Unused && s.Mirror.Session == 0 {
+		if stored && !l.Unused && s.Mirror.Session == 0 && t.FormerMirrorOf(id).IsZero() {
 			return fmt.Errorf("%w: %s is empty, but this node stored shard %d in it; restore its files, "+
 				"or accept the loss with: segue force-leave %s", errLostStore, w.location(), id, w.Cluster.ID())
 		}

@@ -3,6 +3,7 @@ package durable
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -15,6 +16,7 @@ import (
 //
 //	a                            present while asynchronous writes may be unsynced
 //	c                            the cluster and incarnation that wrote it, and its coverage
+//	d                            present while a rebuild has left the shard holed; see [markHoles]
 //	e ADDRESS                    present if a quarantined process has ended
 //	i N                          idle times at the stop of an owner; see [idlePart]
 //	m                            whether the copy is complete; see [handoff.Marker]
@@ -28,6 +30,7 @@ import (
 // and metaShard, a reserved shard for the store's metadata, has
 //
 //	b                              the build that last served the processes; see [Writer.Build]
+//	d                              present if a rebuild may have lost the keys below, until the next registration
 //	g                              the highest generation; see [FirstGeneration]
 //	i CLUSTER INCARNATION          written by each node that tries to make a shared store the cluster's
 //	n NODE                         the incarnations of a node that have used the store
@@ -38,6 +41,7 @@ import (
 const (
 	unsyncedKey   = "a"
 	coverageKey   = "c"
+	holedKey      = "d"
 	endedPrefix   = "e"
 	markerKey     = "m"
 	auditorKey    = "o"
@@ -54,6 +58,8 @@ const (
 	classIdentity = 'i'
 	classNode     = 'n'
 	classPosition = 'w'
+
+	anyVersion = math.MaxUint64 - 1 // is above the version of every process
 
 	partSize  = 2
 	metaShard = segue.ShardID(1 << 31)
@@ -141,6 +147,50 @@ func putSnapshot(ops []store.Op, head, entry []byte) []store.Op {
 	return putParts(append(ops, store.Put(head, entry[:handoff.MaxStoredPart])), subKey(head, classPart), entry[handoff.MaxStoredPart:])
 }
 
+// replaceUpTo returns the operations that put a snapshot in place of a chain, except for its updates after version ver.
+func replaceUpTo(head []byte, ver uint64, entry []byte) []store.Op {
+	return putSnapshot([]store.Op{store.DeleteRange(subKey(head, classPart), subKey(head, classUpdate, ver+1))}, head, entry)
+}
+
+func deleteHoled() store.Op { return store.Delete([]byte(holedKey)) }
+
+// openHole returns the operations for a shard that has lost its keys from start up to end; either is nil at the end of the
+// shard. They remove the rest of each chain that had a key in that range, because a partial chain can look intact.
+func openHole(start, end []byte) []store.Op {
+	if addr, _, ok := splitKey(start); ok && bytes.HasPrefix(start, []byte(processPrefix)) {
+		start = headKey(addr)
+	}
+
+	if addr, suffix, ok := splitKey(end); ok && bytes.HasPrefix(end, []byte(processPrefix)) && len(suffix) > 0 {
+		end = subKey(headKey(addr), classEnd)
+	}
+
+	if string(start) < processPrefix {
+		start = []byte(processPrefix)
+	}
+
+	if len(end) == 0 || string(end) > processEnd {
+		end = []byte(processEnd)
+	}
+
+	ops := []store.Op{store.Put([]byte(holedKey), nil)}
+	if bytes.Compare(start, end) < 0 {
+		ops = append(ops, store.DeleteRange(start, end))
+	}
+
+	return ops
+}
+
+// closeHoles returns the operations that mark a holed shard as complete.
+func closeHoles() []store.Op {
+	return appendOps([]store.Op{deleteHoled()}, &handoff.Write{Op: handoff.WriteComplete})
+}
+
+// forgetPositions returns the operations on metaShard after which every stored copy is known to lack writes.
+func forgetPositions() []store.Op {
+	return []store.Op{store.Put([]byte(holedKey), nil), store.DeletePrefix([]byte{classPosition})}
+}
+
 // clearShard removes a shard except for some processes, which are sorted.
 func clearShard(ops []store.Op, keep []segue.Address, proof disposal.Proof) []store.Op {
 	if !proof.Valid() {
@@ -149,7 +199,7 @@ func clearShard(ops []store.Op, keep []segue.Address, proof disposal.Proof) []st
 
 	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)),
 		store.Delete([]byte(auditorKey)), deleteIdleTimes())
-	ops = append(ops, deleteCoverage(), store.Delete([]byte(lastWriteKey)))
+	ops = append(ops, deleteCoverage(), deleteHoled(), store.Delete([]byte(lastWriteKey)))
 	from := []byte(processPrefix)
 
 	for _, addr := range keep {

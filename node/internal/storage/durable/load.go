@@ -37,10 +37,10 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 			w.Loads.Wait(ctx)
 		}
 
-		loaded, err := w.readShard(ctx, write)
+		loaded, err := w.readRepaired(ctx, write)
 		if err == nil && !write.Reload {
 			w.resumeIdleTimes(ctx, write, loaded)
-			err = w.checkLoaded(ctx, write, loaded)
+			err = w.readRebuilding(ctx, func() error { return w.checkLoaded(ctx, write, loaded) })
 		}
 
 		if err == nil {
@@ -52,13 +52,55 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 
 		return err
 	}, func(err error) bool {
-		err = fmt.Errorf("%w: failed to read shard %d: %w", segue.ErrStorage, write.Home, err)
-		if w.health.setUnreadable(write.Shard, err) {
-			w.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", write.Home, "err", err)
+		if !errors.Is(err, errTwinAway) {
+			err = w.reportUnreadable(ctx, write.Shard, write.Home, err)
 		}
 
 		return d.LoadFailed(write, err.Error())
 	})
+}
+
+// reportUnreadable makes a failed read a fault of the store, and returns that fault.
+func (w *Writer) reportUnreadable(ctx context.Context, shard, home segue.ShardID, err error) error {
+	err = fmt.Errorf("%w: failed to read shard %d: %w", segue.ErrStorage, home, err)
+	if w.health.setUnreadable(shard, err) {
+		w.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", home, "err", err)
+	}
+
+	return err
+}
+
+// readRepaired is [Writer.readShard] with the repair of any damage. What it cannot repair is reported as lost.
+func (w *Writer) readRepaired(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, err error) {
+	var damage loadDamage
+
+	read := func() (err error) {
+		l, damage, err = w.readShard(ctx, write)
+
+		return err
+	}
+
+	if err = w.readRebuilding(ctx, read); err == nil && (damage.holed || len(damage.processes) > 0) {
+		var written bool
+		if written, err = w.repairLoad(ctx, write, l, damage); written && err == nil {
+			err = read()
+		}
+	}
+
+	if err != nil {
+		return nil, err
+	}
+
+	if damage.holed && l.Marker == handoff.MarkerIncomplete {
+		w.suspect(write.Home) // its mark is removed once the loss is recorded
+	}
+
+	for addr, cause := range damage.processes {
+		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost", "shard", write.Home, "process", addr.String(), "err", cause)
+		w.health.setDamaged(addr, write.Home)
+	}
+
+	return l, nil
 }
 
 // charge reports the loaded processes that stay in memory to the [memlimit.LoadPacer].
@@ -194,24 +236,11 @@ func (w *Writer) provesEmpty(lineage *cluster.Lineage) (empty bool) {
 	return empty || lineage.Outdated != segue.Token{}
 }
 
-func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, err error) {
+func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, damage loadDamage, err error) {
 	l = &handoff.Loaded{Turn: write.Turn, Skipped: write.Keep}
+	damage.processes = map[segue.Address]error{}
 
-	if write.Process == (segue.Address{}) {
-		l.Marker, _, err = w.marker(ctx, write.Home)
-		if err != nil {
-			return nil, err
-		}
-
-		// A key that cannot be read counts as present.
-		_, err := boundedReader{w.Store}.Get(ctx, write.Home, []byte(unsyncedKey))
-		l.Unsynced = !errors.Is(err, store.ErrNotFound)
-		if errors.Is(err, store.ErrUnavailable) {
-			return nil, err
-		}
-	}
-
-	return l, w.read(ctx, write.Home, write.Process, func(p *storedProcess) error {
+	err = w.read(ctx, write.Home, write.Process, func(p *storedProcess) error {
 		if slices.Contains(write.Keep, p.addr) {
 			return nil
 		}
@@ -222,23 +251,47 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 		case errors.Is(err, handoff.ErrEntryFormat):
 			return fmt.Errorf("%s was stored by a later version of Segue: %w", p.addr, err)
 		case err != nil:
-			w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
-				"shard", write.Home, "process", p.addr.String(), "err", err)
-			w.health.setDamaged(p.addr, write.Home)
+			damage.processes[p.addr] = err
 			s = handoff.Stored{Process: p.addr, Trim: true}
 		default:
 			s.Ended = w.ended(s.Record)
 			s.Dormant = w.FetchPassive != nil && w.Host.Dormant(p.addr, s.Record)
 		}
 
-		if p.addr == (segue.Address{}) {
-			l.Marker = handoff.MarkerIncomplete // the key is damaged, so it is unknown which process was lost
-		} else {
+		if p.addr != (segue.Address{}) {
 			l.Processes = append(l.Processes, s)
 		}
 
 		return nil
 	})
+
+	if err == nil && write.Process == (segue.Address{}) { // the markers are read last, because the store may be rebuilt meanwhile
+		damage.holed, err = w.readMarkers(ctx, write.Home, l)
+	}
+
+	if damage.processes[segue.Address{}] != nil {
+		l.Marker = handoff.MarkerIncomplete // a key is damaged, so it is unknown which process was lost
+	}
+
+	return l, damage, err
+}
+
+// readMarkers adds the markers of a shard to its load, and reports whether the store has lost that of a complete copy.
+func (w *Writer) readMarkers(ctx context.Context, shard segue.ShardID, l *handoff.Loaded) (lost bool, err error) {
+	l.Marker, lost, err = w.marker(ctx, shard)
+	if err != nil {
+		return false, err
+	}
+
+	// A key that cannot be read counts as present.
+	_, err = boundedReader{w.Store}.Get(ctx, shard, []byte(unsyncedKey))
+	l.Unsynced = !errors.Is(err, store.ErrNotFound)
+
+	if errors.Is(err, store.ErrUnavailable) || broken(err) {
+		return false, err
+	}
+
+	return lost || l.Marker == handoff.MarkerAbsent, nil
 }
 
 // revive turns a chain into one record. The record is backdated, so that the time spent in the store counts

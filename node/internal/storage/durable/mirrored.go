@@ -86,6 +86,12 @@ func (w *Writer) assess(ctx context.Context, t *ownership.Table) error {
 			return err
 		}
 
+		if _, holed, err := w.marker(ctx, id); err != nil {
+			return err
+		} else if holed { // any other copy is better
+			intact, position = false, coverage.Position{}
+		}
+
 		doubtful := unsynced || !intact || w.Policy.HasVolatile()
 		w.former.standings[id] = coverage.Standing{Position: position, Doubtful: doubtful, Lacking: !intact}
 	}

@@ -18,9 +18,14 @@ import (
 
 // Storage describes this node's store to the driver.
 func (w *Writer) Storage() *handoff.Storage {
+	verify := w.verifyCopy
+	if w.shared() {
+		verify = nil
+	}
+
 	return &handoff.Storage{
 		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Images.Downgrades, Fetch: w.FetchPassive,
-		AdaptReplies: w.Images.AdaptStoredReplies, Covers: true,
+		AdaptReplies: w.Images.AdaptStoredReplies, Covers: true, Verify: verify,
 		Stores: func(peer handoff.Peer) bool {
 			p := w.Peers.of(peer.Node)
 

@@ -16,6 +16,8 @@ import (
 type storedProcess struct {
 	addr    segue.Address // zero if the key is damaged
 	keys    int
+	size    int      // bytes of its values
+	head    bool     // it has the first key of its snapshot
 	entries [][]byte // the snapshot, then updates
 	chunks  map[segue.SessionID][][]byte
 	damage  error
@@ -25,12 +27,13 @@ type storedProcess struct {
 // that all keys of the process share.
 func (p *storedProcess) add(suffix, value []byte) {
 	p.keys++
+	p.size += len(value)
 
 	const chunkSuffix = 1 + 8 + 8 + partSize
 
 	switch continues := !bytes.HasSuffix(suffix, make([]byte, partSize)); {
 	case len(suffix) == 0:
-		p.entries = append(p.entries, value)
+		p.entries, p.head = append(p.entries, value), true
 	case suffix[0] == classPart:
 		p.entries = appendPart(p.entries, value, true)
 	case suffix[0] == classUpdate:
@@ -84,6 +87,14 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 	finish := func() error {
 		if len(p.entries) == 0 && p.damage == nil {
 			return nil
+		}
+
+		if !p.head && p.damage == nil { // an update may have been appended to a chain that a rebuild has lost
+			if holed, err := w.holed(ctx, home); err != nil {
+				return err
+			} else if holed {
+				p.damage = &store.DamagedError{Shard: home, Key: headKey(p.addr)}
+			}
 		}
 
 		return yield(&p)
@@ -149,10 +160,14 @@ func (r boundedReader) Scan(ctx context.Context, shard segue.ShardID, q store.Qu
 	return r.Reader.Scan(ctx, shard, q)
 }
 
-// marker reads the key that says whether the stored copy of a shard is complete. A damaged marker counts as
-// incomplete, which is reported as a loss.
+// marker reads the key that says whether the stored copy of a shard is complete. A damaged marker or a holed
+// shard counts as incomplete, which is reported as a loss unless it is repaired.
 func (w *Writer) marker(ctx context.Context, shard segue.ShardID) (m handoff.Marker, damaged bool, err error) {
 	value, err := boundedReader{w.Store}.Get(ctx, shard, []byte(markerKey))
+
+	if holed, err := w.holed(ctx, shard); holed || err != nil {
+		return handoff.MarkerIncomplete, holed, err
+	}
 
 	switch _, damaged := errors.AsType[*store.DamagedError](err); {
 	case errors.Is(err, store.ErrNotFound):

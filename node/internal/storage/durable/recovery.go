@@ -1,6 +1,8 @@
 package durable
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -34,12 +36,20 @@ type former struct {
 }
 
 // Open checks the store. It fails if an embedded store belongs to another node, whose
-// state this one would overwrite.
+// state this one would overwrite. A node with a broken store still joins, so that the other copies need not wait for it.
 func (w *Writer) Open(ctx context.Context) error {
 	if w.shared() {
 		return nil
 	}
 
+	if err := w.checkOwner(ctx); !broken(err) {
+		return err
+	}
+
+	return nil
+}
+
+func (w *Writer) checkOwner(ctx context.Context) error {
 	page, err := w.Store.Scan(ctx, metaShard, store.Query{Prefix: []byte{classNode}, Limit: 1, KeysOnly: true})
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
@@ -98,7 +108,7 @@ func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 		return err
 	}
 
-	var sharedOps []store.Op
+	storeOps := []store.Op{deleteHoled()}
 
 	if w.shared() {
 		generation, err := w.recordGeneration(ctx, t)
@@ -106,7 +116,7 @@ func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 			return err
 		}
 
-		sharedOps = []store.Op{store.Put(identityKey(t.ID, adoptedBy), nil), generation}
+		storeOps = []store.Op{store.Put(identityKey(t.ID, adoptedBy), nil), generation}
 	}
 
 	if err := w.Store.Bind(ctx, w.binding); err != nil {
@@ -127,7 +137,7 @@ func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 		return err
 	}
 
-	w.enrolment = append([]store.Op{registration}, sharedOps...)
+	w.enrolment = append([]store.Op{registration}, storeOps...)
 
 	if err := w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: w.enrolment}, expired, w.advance(1, true)}); err != nil {
 		return err
@@ -152,7 +162,7 @@ func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 // it, if it is shared.
 func (w *Writer) verify(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
 	if !w.shared() {
-		return 0, w.checkPresent(ctx, t)
+		return 0, cmp.Or(w.checkOwner(ctx), w.checkPresent(ctx, t))
 	}
 
 	adoptedBy, err := w.recognize(ctx, t)
@@ -168,8 +178,8 @@ func (w *Writer) verify(ctx context.Context, t *ownership.Table) (segue.Incarnat
 func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, error) {
 	key := nodeKey(w.Cluster.ID())
 
-	stored, err := w.Store.Get(ctx, metaShard, key)
-	if err != nil && !errors.Is(err, store.ErrNotFound) {
+	stored, lost, err := w.registration(ctx)
+	if err != nil {
 		return store.Op{}, err
 	}
 
@@ -182,6 +192,13 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, er
 		owners[inc] = true
 	}
 
+	for id, s := range t.All() {
+		if lost && s.Owner == w.Cluster.ID() && w.Cluster.Lineage(id).Storage == ownership.StorageLocal &&
+			!bytes.Contains(stored, binary.BigEndian.AppendUint64(nil, uint64(s.OwnerInc))) {
+			stored = binary.BigEndian.AppendUint64(stored, uint64(s.OwnerInc)) // its position shows whether it has used this store
+		}
+	}
+
 	value := binary.BigEndian.AppendUint64(nil, uint64(w.Cluster.Inc()))
 	w.former = former{shards: map[segue.ShardID]segue.Incarnation{}, since: time.Now()}
 
@@ -192,6 +209,18 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, er
 	}
 
 	return store.Put(key, value), nil
+}
+
+// registration returns the incarnations of this node that have used the store, and whether damage has destroyed that list.
+func (w *Writer) registration(ctx context.Context) (stored []byte, lost bool, err error) {
+	stored, found, err := w.lookup(ctx, metaShard, string(nodeKey(w.Cluster.ID())))
+	if found || err != nil {
+		return stored, found && len(stored) == 0 && !w.shared(), err
+	}
+
+	lost, err = w.holed(ctx, metaShard)
+
+	return nil, lost, err
 }
 
 // unregister removes a node that leaves without shards from a shared store, which would otherwise
@@ -244,6 +273,9 @@ func (w *Writer) holds(ctx context.Context, t *ownership.Table, id segue.ShardID
 	q := t.Isolated(id)
 	if q == nil {
 		marker, damaged, err := w.marker(ctx, id)
+		if damaged {
+			w.suspect(id)
+		}
 
 		return marker != handoff.MarkerAbsent, marker == handoff.MarkerComplete || damaged, err
 	}
@@ -297,6 +329,10 @@ func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []
 	select {
 	case <-w.ready:
 	case <-time.After(offerTimeout):
+		if w.withdraws(owned) {
+			return 0, nil
+		}
+
 		return cluster.KeptUnknown, nil
 	case <-ctx.Done():
 		return cluster.KeptUnknown, nil
@@ -319,6 +355,25 @@ func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []
 	}
 
 	return oldest, shards
+}
+
+// withdraws reports whether the embedded store is broken beyond a rebuild, and another node has a copy of each of the shards.
+// The node then offers none, so that those copies need not wait. Otherwise a shard could restart empty.
+func (w *Writer) withdraws(owned map[segue.ShardID]segue.Incarnation) bool {
+	if w.shared() || !errors.Is(w.Fault(), store.ErrDamaged) {
+		return false
+	}
+
+	t := w.table()
+
+	for id := range owned {
+		m, member := t.Members[t.FormerMirrorOf(id)]
+		if (!member || (m.Fenced && !t.Awaited(m.Node))) && t.At(id).Mirror.Session == 0 && !w.Cluster.Lineage(id).Unused {
+			return false
+		}
+	}
+
+	return true
 }
 
 // quarantined returns the quarantined processes of a shard, sorted.

@@ -77,7 +77,16 @@ func (s *layouts) plan(j *job, budget int64) {
 
 	s.bytes += int64(cap(j.Data) - cap(l.entry))
 	l.written = j.queued
-	l.entry, j.Data = j.Data, l.entry
+	j.whole, l.entry, j.Data = j.Data, j.Data, l.entry
+}
+
+// unsplit makes the jobs independent of the parts that the store had when they were planned.
+func unsplit(group []job) {
+	for i := range group {
+		if j := &group[i]; j.whole != nil {
+			j.ops = replaceUpTo(headKey(j.Process), anyVersion, j.whole)
+		}
+	}
 }
 
 // note remembers that a snapshot was written whole, so that the next one is split.

@@ -15,10 +15,12 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/wake"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/storage/retain"
@@ -47,6 +49,9 @@ type Config struct {
 	Retainer   *retain.Service
 	Token      func(handoff.Token) segue.Token
 	Committed  func(took time.Duration, bytes int) // observes each commit
+	Repaired   func(source string)                 // counts a repair of damage
+	Requests   *peer.Client
+	Offers     *bulk.Offers
 	Fatal      func(error)
 	Log        *slog.Logger
 	DataDir    string // may be empty
@@ -74,6 +79,9 @@ type Writer struct {
 	oldest atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
 	health health
 	former former
+
+	rebuilds rebuilds
+	scrub    scrubQueue
 
 	binding    store.Cluster // set before ready is closed
 	position   atomic.Uint64 // the number of the last commit
@@ -110,6 +118,8 @@ func NewWriter(cfg Config) *Writer {
 	w.writable = map[segue.ShardID]bool{}
 	w.successors = make(chan retain.Successors, 1)
 	w.successors <- nil
+	w.scrub.wake = make(chan struct{}, 1)
+	w.scrub.suspects, w.scrub.swaps = map[segue.ShardID]bool{}, map[segue.ShardID]segue.SessionID{}
 	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
 	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
 
@@ -130,6 +140,9 @@ type job struct {
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
 	ops     []store.Op    // prepared operations, for a snapshot that is written in parts and for idle times
+	whole   []byte        // the snapshot of which ops has only the changed parts
+
+	unlessRebuilt *uint64 // the job applies only while the store has had this number of rebuilds
 
 	outdated  segue.Token // a load discards the stored shard unless the store has a higher fencing token for it
 	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this

@@ -1,0 +1,168 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/diskstore"
+)
+
+// A damaged page makes the embedded store fail reads and writes beyond one record. The node then rebuilds the file from
+// its readable records. Each shard that lost some is marked as holed, until a [Scrubber] or a load has filled the holes.
+// See docs/internals/durability.md#damage.
+
+const rebuildRetry = 30 * time.Second // after a failed rebuild
+
+// rebuilds counts the rebuilds of the store.
+type rebuilds struct {
+	done   atomic.Uint64
+	wanted atomic.Uint64 // a rebuild is due while this exceeds done
+	failed time.Time     // only the committing goroutine uses it
+}
+
+// file returns the store if it can be rebuilt, or nil.
+func (w *Writer) file() *diskstore.Store {
+	file, _ := w.Store.(*diskstore.Store)
+
+	return file
+}
+
+// readRebuilding calls read and, if that finds the store broken, once more after a rebuild.
+func (w *Writer) readRebuilding(ctx context.Context, read func() error) error {
+	before := w.rebuilds.done.Load()
+
+	err := read()
+	if !broken(err) || w.file() == nil {
+		return err
+	}
+
+	w.rebuilds.wanted.Store(before + 1)
+
+	if w.flushBounded(ctx) != nil || w.rebuilds.done.Load() == before {
+		return err
+	}
+
+	return read()
+}
+
+// rebuildIfDue reports whether it has rebuilt the store. It runs on the committing goroutine.
+func (w *Writer) rebuildIfDue(ctx context.Context) bool {
+	r := &w.rebuilds
+	if r.wanted.Load() <= r.done.Load() || w.file() == nil || time.Since(r.failed) < rebuildRetry {
+		return false
+	}
+
+	var (
+		damage diskstore.Damage
+		marks  []store.Batch
+	)
+
+	err := w.attempt(ctx, 0, func(context.Context) error { // uses ctx, because a large file outlasts an attempt
+		return w.file().Rebuild(ctx, func(d *diskstore.Damage) []store.Batch {
+			damage, marks = *d, markHoles(d)
+
+			return marks
+		})
+	})
+	if err != nil {
+		r.failed = time.Now()
+
+		w.Log.ErrorContext(ctx, "failed to rebuild the damaged store; retrying", "err", err)
+
+		return false
+	}
+
+	r.done.Add(1)
+	w.layouts.forgetIf(func(*layout) bool { return true })
+	logRebuild(ctx, w.Log, &damage)
+	w.Repaired(FromFile)
+
+	for _, b := range marks {
+		if b.Shard != metaShard {
+			w.suspect(b.Shard)
+		} else if w.verified() {
+			w.enqueue(&job{enrols: true})
+		}
+	}
+
+	return true
+}
+
+func logRebuild(ctx context.Context, log *slog.Logger, d *diskstore.Damage) {
+	log.ErrorContext(ctx, "rebuilt the damaged store from its readable records; check the disk",
+		"gaps", len(d.Gaps), "lacks_last_writes", d.Stale, "damaged_file", d.SetAside)
+}
+
+// Recover rebuilds an embedded store that cannot be opened, and opens it.
+func Recover(ctx context.Context, path string, log *slog.Logger, cause error) (*diskstore.Store, error) {
+	var damage diskstore.Damage
+
+	err := diskstore.Recover(ctx, path, func(d *diskstore.Damage) []store.Batch {
+		damage = *d
+
+		return markHoles(d)
+	})
+	if err != nil {
+		return nil, errors.Join(cause, err)
+	}
+
+	logRebuild(ctx, log.With("err", cause), &damage)
+
+	return diskstore.Open(path, diskstore.Options{})
+}
+
+// markHoles returns the changes that record the damage in a rebuilt store.
+func markHoles(d *diskstore.Damage) (marks []store.Batch) {
+	if d.Stale {
+		marks = append(marks, store.Batch{Shard: metaShard, Ops: forgetPositions()})
+	}
+
+	for _, gap := range d.Gaps {
+		mark := func(shard segue.ShardID) {
+			var start, end []byte
+
+			if shard == gap.First {
+				start = gap.Start
+			}
+
+			if shard == gap.Last {
+				end = gap.End
+			}
+
+			marks = append(marks, store.Batch{Shard: shard, Ops: openHole(start, end)})
+		}
+
+		for shard := gap.First; shard <= gap.Last && uint32(shard) < d.Shards; shard++ {
+			mark(shard)
+		}
+
+		// Without the shard count, only the ends of a gap can be marked. The shards between them are absent.
+		for _, shard := range [...]segue.ShardID{gap.First, gap.Last} {
+			if uint32(shard) >= d.Shards && shard < metaShard {
+				mark(shard)
+			}
+		}
+
+		if gap.Last >= metaShard {
+			mark(metaShard)
+		}
+	}
+
+	return marks
+}
+
+// holed reports whether a rebuild has left a shard without some of its records.
+func (w *Writer) holed(ctx context.Context, shard segue.ShardID) (bool, error) {
+	if w.shared() {
+		return false, nil
+	}
+
+	_, found, err := w.lookup(ctx, shard, holedKey)
+
+	return found, err
+}

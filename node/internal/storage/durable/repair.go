@@ -1,0 +1,275 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/node/internal/core/bulk"
+	"github.com/segue-cluster/segue/store"
+)
+
+// This file replaces damaged records, from memory or from the twin. See docs/internals/durability.md#damage.
+
+// The sources of a repair, which label its metric.
+const (
+	FromMemory = "memory"
+	FromPeer   = "peer"
+	FromFile   = "rebuild"
+)
+
+const (
+	catchUpPolls = 100 // how often a mirror looks for the version that its owner has returned
+	catchUpPoll  = 10 * time.Millisecond
+)
+
+var errChanged = fmt.Errorf("a damaged process changed during its repair: %w", segue.ErrRetry)
+
+// putRepair queues a snapshot that replaces the chain of a process up to version ver. The caller holds the shard's lock, which
+// orders the write among those of the replica.
+func (w *Writer) putRepair(r *handoff.Replica, shard segue.ShardID, addr segue.Address, ver uint64, entry []byte) {
+	write := handoff.Write{Op: handoff.WriteDelete, Shard: shard, Home: shard, Process: addr, Epoch: r.View().Epoch}
+	w.enqueue(&job{Write: write, token: w.tokenOf(&write), ops: replaceUpTo(headKey(addr), ver, entry)})
+}
+
+func (w *Writer) repaired(ctx context.Context, shard segue.ShardID, addr segue.Address, source string) {
+	w.Log.WarnContext(ctx, "repaired a damaged stored process; check the disk", "shard", shard, "process", addr.String(), "source", source)
+	w.Repaired(source)
+}
+
+// statelessEntry returns the entry of a process whose state is not stored.
+func statelessEntry() []byte { return handoff.EncodeSnapshot(nil, 0, nil, 0) }
+
+// mend queues the repair of a process in an embedded store. It reports false if none is needed, because the replica
+// does not have the process.
+func (w *Writer) mend(ctx context.Context, shard segue.ShardID, addr segue.Address) (needed bool, err error) {
+	var held handoff.Held
+
+	d := w.Lifecycle.Driver()
+	d.Holding(shard, addr, func(_ *handoff.Replica, h *handoff.Held) { held = *h })
+
+	if !held.Known {
+		return false, nil
+	}
+
+	if !held.Passive && (d.Mend(shard, addr) || w.repairFromMemory(shard, addr)) {
+		w.repaired(ctx, shard, addr, FromMemory)
+
+		return true, nil
+	}
+
+	found, err := w.repairFromTwin(ctx, shard, addr)
+	if !found && err == nil && held.Passive {
+		d.Mend(shard, addr) // an owner reports the loss
+	}
+
+	return true, err
+}
+
+// repairFromMemory stores a process that no turn can store, because this node does not run it or a session is open.
+func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queued bool) {
+	d := w.Lifecycle.Driver()
+
+	d.Holding(shard, addr, func(r *handoff.Replica, h *handoff.Held) {
+		var entry []byte
+
+		switch {
+		case r.Role() == handoff.Owner:
+		case h.Stateless:
+			entry = statelessEntry()
+		case h.Encodable:
+			entry, _ = w.snapshotOf(shard, addr, h, d.Self()) // after a failure, the twin may have it
+		}
+
+		if queued = entry != nil; queued {
+			w.putRepair(r, shard, addr, h.Ver, entry)
+		}
+	})
+
+	return queued
+}
+
+// repairFromTwin queues the repair of a process from the shard's mirror or owner. It reports false if no copy is left.
+func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr segue.Address) (found bool, err error) {
+	var (
+		before handoff.Held
+		twin   handoff.Peer
+	)
+
+	d := w.Lifecycle.Driver()
+	d.Holding(shard, addr, func(r *handoff.Replica, h *handoff.Held) {
+		if v := r.View(); v.Owner == d.Self() {
+			before, twin = *h, v.Mirror
+		} else if !w.shared() { // only the owner writes to a shared store
+			before, twin = *h, v.Owner
+		}
+	})
+
+	if !before.Known || twin == (handoff.Peer{}) {
+		return false, nil
+	}
+
+	a, err := w.askTwin(ctx, twin.Node, &TwinRequest{Shard: shard, Process: addr.String(), Ver: before.Ver})
+	if err != nil {
+		return false, err
+	}
+
+	var chain handoff.Chain
+	if !a.Found || chain.Add(a.Value, w.Host.LimitsOf(addr.Kind)) != nil {
+		return false, nil
+	}
+
+	for poll, behind := 0, true; behind && poll < catchUpPolls && (poll == 0 || clock.Pause(ctx, catchUpPoll)); poll++ {
+		d.Holding(shard, addr, func(r *handoff.Replica, h *handoff.Held) {
+			// While one fetch is pending, later versions are only appended to the chain.
+			appended := h.Passive && h.Fetch != 0 && h.Fetch == before.Fetch && h.Ver > chain.Ver
+			behind = h.Known && h.Ver < chain.Ver
+
+			if found = h.Known && (h.Ver == chain.Ver || appended); found {
+				w.putRepair(r, shard, addr, chain.Ver, a.Value)
+			}
+		})
+	}
+
+	if !found {
+		return false, errChanged
+	}
+
+	w.repaired(ctx, shard, addr, FromPeer)
+
+	return true, nil
+}
+
+// loadDamage is what the load of a shard could not read.
+type loadDamage struct {
+	processes map[segue.Address]error
+	holed     bool // unknown processes may be missing
+}
+
+// repairLoad replaces the damaged records of a shard that is being loaded, from the disk of the node that had its other
+// copy. It reports whether it has written any, and fails while that node is a member and does not answer.
+func (w *Writer) repairLoad(ctx context.Context, load *handoff.Write, l *handoff.Loaded, damage loadDamage) (bool, error) {
+	twin := w.formerTwin(load)
+	if twin.IsZero() {
+		return false, nil
+	}
+
+	var wanted []segue.Address
+
+	for _, s := range l.Processes {
+		if damage.processes[s.Process] != nil {
+			wanted = append(wanted, s.Process)
+		}
+	}
+
+	var listing TwinResponse
+
+	if damage.holed {
+		a, err := w.askTwin(ctx, twin, &TwinRequest{Shard: load.Shard, Former: load.From.Inc})
+		if err != nil {
+			return false, err
+		}
+
+		all, ok := parseAddresses(a.Value)
+		listing = TwinResponse{Found: a.Found && ok, Unsynced: a.Unsynced}
+		wanted = append(wanted, missingFrom(l, all)...)
+	}
+
+	ask := func(ctx context.Context, i int) (*TwinResponse, error) {
+		return w.askTwin(ctx, twin, &TwinRequest{Shard: load.Shard, Process: wanted[i].String(), Former: load.From.Inc})
+	}
+
+	i := 0
+
+	for a, err := range bulk.Ahead(ctx, len(wanted), concurrentReads, ask) {
+		if err != nil {
+			return false, err
+		}
+
+		w.putLoaded(ctx, load, wanted[i], a, damage.processes[wanted[i]] == nil)
+		i++
+	}
+
+	if listing.Found {
+		w.whileLoading(load, func(*handoff.Replica) { w.putMarks(load.Shard, closeHoles(), listing.Unsynced) })
+	}
+
+	return true, w.Flush(ctx)
+}
+
+// missingFrom returns those of the processes that a load has neither read nor skipped.
+func missingFrom(l *handoff.Loaded, all []segue.Address) []segue.Address {
+	read := make(map[segue.Address]bool, len(l.Processes))
+	for i := range l.Processes {
+		read[l.Processes[i].Process] = true
+	}
+
+	return slices.DeleteFunc(all, func(addr segue.Address) bool { return read[addr] || slices.Contains(l.Skipped, addr) })
+}
+
+// putLoaded queues the twin's answer for a process. If neither copy has the state of a missing one, it is stored as lost.
+func (w *Writer) putLoaded(ctx context.Context, load *handoff.Write, addr segue.Address, a *TwinResponse, missing bool) {
+	w.whileLoading(load, func(r *handoff.Replica) {
+		switch {
+		case a.Found:
+			w.putMarks(load.Shard, nil, a.Unsynced)
+			w.putRepair(r, load.Shard, addr, anyVersion, a.Value)
+			w.repaired(ctx, load.Shard, addr, FromPeer)
+		case missing:
+			w.putRepair(r, load.Shard, addr, anyVersion, statelessEntry())
+		}
+	})
+}
+
+// putMarks queues changes to a shard's markers, and the marker of unsynced writes if the twin has it.
+func (w *Writer) putMarks(shard segue.ShardID, ops []store.Op, unsynced bool) {
+	if unsynced {
+		ops = appendOps(ops, &handoff.Write{Op: handoff.WriteUnsynced})
+	}
+
+	if len(ops) > 0 {
+		w.enqueue(&job{Write: handoff.Write{Op: handoff.WriteClaim, Shard: shard, Home: shard}, ops: ops})
+	}
+}
+
+// whileLoading calls f under the shard's lock, unless the load is obsolete.
+func (w *Writer) whileLoading(load *handoff.Write, f func(r *handoff.Replica)) {
+	w.Lifecycle.Driver().Inspect(load.Shard, func(r *handoff.Replica) {
+		if handoff.Loading(r) && r.View().Epoch == load.Epoch {
+			f(r)
+		}
+	})
+}
+
+// formerTwin returns the member whose disk had the other copy of a shard that is being loaded, or zero.
+func (w *Writer) formerTwin(load *handoff.Write) (twin segue.NodeID) {
+	if w.shared() || load.Process != (segue.Address{}) || !w.current(load) || w.Cluster.Lineage(load.Shard).PartialMirror != 0 {
+		return twin
+	}
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		twin = load.From.Node
+		if former := t.FormerMirrors[load.Shard]; twin == w.Cluster.ID() && former.OwnerInc == load.From.Inc {
+			twin = former.Node
+		}
+
+		if m, member := t.Members[twin]; !member || m.Fenced || twin == w.Cluster.ID() {
+			twin = segue.NodeID{}
+		}
+	})
+
+	return twin
+}
+
+// broken reports whether an error shows damage that is not confined to one record.
+func broken(err error) bool {
+	_, confined := errors.AsType[*store.DamagedError](err)
+
+	return errors.Is(err, store.ErrDamaged) && !confined
+}

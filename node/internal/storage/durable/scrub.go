@@ -1,0 +1,324 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/node/internal/core/wake"
+	"github.com/segue-cluster/segue/store"
+)
+
+// The scrub reads the embedded store and repairs what fails its checksum. See docs/internals/durability.md#damage.
+
+const (
+	scrubAfter   = time.Minute      // uptime at the first pass
+	scrubRest    = 10 * time.Minute // between two passes
+	scrubRate    = 2 << 20          // bytes per second
+	scrubStep    = 256 << 10        // bytes between two pauses
+	processBytes = 256              // what a process counts in addition to its records
+
+	verifyRounds   = 8 // checks of a copy that a swap waits for
+	maxRepairRetry = time.Minute
+)
+
+var errUnrepaired = fmt.Errorf("%w, and no intact copy was found", store.ErrDamaged)
+
+// scrubQueue holds the shards that are checked ahead of the paced scrub.
+type scrubQueue struct {
+	wake chan struct{}
+
+	mu       sync.Mutex // guards the fields below
+	suspects map[segue.ShardID]bool
+	swaps    map[segue.ShardID]segue.SessionID
+}
+
+// suspect has a shard of an embedded store checked soon, and again until it is intact.
+func (w *Writer) suspect(shard segue.ShardID) {
+	if w.shared() || uint32(shard) >= w.Cluster.Shards() {
+		return
+	}
+
+	w.scrub.mu.Lock()
+	defer w.scrub.mu.Unlock()
+
+	w.scrub.suspects[shard] = true
+	wake.Signal(w.scrub.wake)
+}
+
+// verifyCopy implements [handoff.Storage].Verify.
+func (w *Writer) verifyCopy(shard segue.ShardID, id segue.SessionID) {
+	w.scrub.mu.Lock()
+	defer w.scrub.mu.Unlock()
+
+	w.scrub.swaps[shard] = id
+	wake.Signal(w.scrub.wake)
+}
+
+// Scrub checks an embedded store until ctx is done.
+func (w *Writer) Scrub(ctx context.Context) {
+	select {
+	case <-w.ready:
+	case <-ctx.Done():
+		return
+	}
+
+	var group sync.WaitGroup
+	defer group.Wait()
+
+	group.Go(func() {
+		for wait := scrubAfter; clock.Pause(ctx, wait); wait = scrubRest {
+			w.scrubAll(ctx)
+		}
+	})
+
+	var repairing sync.Map // of the shards with a running repairShard
+
+	for {
+		w.scrub.mu.Lock()
+		for shard, id := range w.scrub.swaps {
+			group.Go(func() { w.verifySwap(ctx, shard, id) })
+		}
+
+		for shard := range w.scrub.suspects {
+			if _, running := repairing.LoadOrStore(shard, true); !running {
+				group.Go(func() {
+					w.repairShard(ctx, shard)
+					repairing.Delete(shard)
+					wake.Signal(w.scrub.wake)
+				})
+				delete(w.scrub.suspects, shard)
+			}
+		}
+
+		clear(w.scrub.swaps)
+		w.scrub.mu.Unlock()
+
+		select {
+		case <-w.scrub.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// scrubAll makes one paced pass.
+func (w *Writer) scrubAll(ctx context.Context) {
+	read := 0
+	pace := func(bytes int) {
+		if read += bytes; read >= scrubStep {
+			clock.Pause(ctx, time.Duration(read)*time.Second/scrubRate)
+			read = 0
+		}
+	}
+
+	intact := w.readRebuilding(ctx, func() error { return w.checkMeta(ctx) }) == nil
+
+	for shard := range segue.ShardID(w.Cluster.Shards()) {
+		if err := w.checkShard(ctx, shard, pace); err != nil && ctx.Err() == nil {
+			intact = false
+
+			w.suspect(shard)
+		}
+	}
+
+	if intact {
+		w.deleteSetAside(ctx)
+	}
+}
+
+// checkMeta has this incarnation's registration written again if the store's metadata is damaged.
+func (w *Writer) checkMeta(ctx context.Context) error {
+	for _, key := range [][]byte{nodeKey(w.Cluster.ID()), w.startKey(w.Cluster.Inc()), w.positionKey(0)} {
+		if _, err := (boundedReader{w.Store}).Get(ctx, metaShard, key); errors.Is(err, store.ErrDamaged) {
+			w.enqueue(&job{enrols: true})
+
+			return err
+		}
+	}
+
+	return nil
+}
+
+// deleteSetAside deletes the files that rebuilds have replaced, once every shard is served without an unaccepted loss.
+// Until then a specialist may still recover records from them.
+func (w *Writer) deleteSetAside(ctx context.Context) {
+	if w.file() == nil || len(w.file().SetAside()) == 0 {
+		return
+	}
+
+	shards := make([]segue.ShardID, w.Cluster.Shards())
+	for i := range shards {
+		shards[i] = segue.ShardID(i)
+	}
+
+	successors := w.Retainer.Successors(ctx, shards)
+
+	for _, shard := range shards {
+		next := disposal.Successor{Admitted: successors[shard].Admitted, Lossy: successors[shard].Lossy}
+		if !disposal.Judge(disposal.Evidence{Successor: next}).Valid() {
+			return
+		}
+	}
+
+	if err := w.file().DeleteSetAside(ctx); err != nil {
+		w.Log.WarnContext(ctx, "failed to delete a damaged store file", "err", err)
+	}
+}
+
+// repairShard checks a shard until it is intact. While the store cannot read it, that is a fault of the store.
+func (w *Writer) repairShard(ctx context.Context, shard segue.ShardID) {
+	backoff := clock.Backoff{Min: minRetry, Max: maxRepairRetry}
+
+	for reported := false; ; {
+		err := w.checkShard(ctx, shard, nil)
+
+		if unreadable := broken(err) && !errors.Is(err, errUnrepaired); unreadable {
+			reported, backoff.Max = true, rebuildRetry
+			w.reportUnreadable(ctx, shard, shard, err)
+		} else if reported {
+			reported = false
+			w.health.setUnreadable(shard, nil)
+		}
+
+		if err == nil || !backoff.Wait(ctx) {
+			return
+		}
+	}
+}
+
+// verifySwap tells the driver whether the copy of a mirror is intact, after any repairs.
+func (w *Writer) verifySwap(ctx context.Context, shard segue.ShardID, id segue.SessionID) {
+	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
+
+	err := w.checkShard(ctx, shard, nil)
+	for round := 1; err != nil && round < verifyRounds && backoff.Wait(ctx); round++ {
+		err = w.checkShard(ctx, shard, nil)
+	}
+
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		w.suspect(shard)
+		w.Lifecycle.Driver().Verified(shard, id, err.Error())
+	default:
+		w.Lifecycle.Driver().Verified(shard, id, "")
+	}
+}
+
+// checkShard reads a stored shard, and starts to repair its damaged processes. It returns nil only if it found none. Without
+// pace, it counts as one of the concurrent reads.
+func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(bytes int)) error {
+	var (
+		damaged []segue.Address
+		holed   bool
+	)
+
+	rebuilt := w.rebuilds.done.Load()
+
+	err := w.readRebuilding(ctx, func() (err error) {
+		if _, holed, err = w.marker(ctx, shard); err == nil {
+			damaged, err = w.findDamaged(ctx, shard, holed, pace)
+		}
+
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, addr := range damaged {
+		if needed, failure := w.mend(ctx, shard, addr); errors.Is(failure, errTwinAway) {
+			return failure
+		} else if needed {
+			err = errUnrepaired
+		}
+	}
+
+	switch {
+	case err != nil:
+		return cmp.Or(w.flushBounded(ctx), err)
+	case rebuilt != w.rebuilds.done.Load():
+		return errUnrepaired
+	case holed:
+		return w.closeShard(ctx, shard, rebuilt)
+	}
+
+	return nil
+}
+
+// closeShard removes the mark of a holed shard that has all its processes again.
+func (w *Writer) closeShard(ctx context.Context, shard segue.ShardID, rebuilt uint64) error {
+	d := w.Lifecycle.Driver()
+
+	if d.Remark(shard) {
+		write := handoff.Write{Op: handoff.WriteClaim, Shard: shard, Home: shard}
+		w.enqueue(&job{Write: write, ops: []store.Op{deleteHoled()}, unlessRebuilt: new(rebuilt)})
+
+		return w.flushBounded(ctx)
+	}
+
+	var err error
+
+	d.Inspect(shard, func(r *handoff.Replica) {
+		if holds, _ := r.Holds(); holds { // a load or a handoff is under way; any other copy is cleared before its next use
+			err = errUnrepaired
+		}
+	})
+
+	return err
+}
+
+// findDamaged returns the processes whose records fail their checksums and, in a holed shard, those that are missing or
+// incomplete.
+func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed bool, pace func(bytes int)) ([]segue.Address, error) {
+	found := map[segue.Address]bool{}
+
+	if holed {
+		w.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
+			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { found[addr] = true })
+			r.EachApart(func(addr segue.Address) { found[addr] = true })
+		})
+
+		if err := w.flushBounded(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	if pace == nil {
+		select {
+		case w.reads <- struct{}{}:
+			defer func() { <-w.reads }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+
+	err := w.scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), MaxBytes: scrubStep}, func(p *storedProcess) error {
+		damage := p.damage
+		if holed {
+			_, damage = w.revive(p)
+		}
+
+		if delete(found, p.addr); damage != nil && !errors.Is(damage, handoff.ErrEntryFormat) {
+			found[p.addr] = true
+		}
+
+		if pace != nil {
+			pace(p.size + processBytes)
+		}
+
+		return nil
+	})
+
+	return slices.Collect(maps.Keys(found)), err
+}
