@@ -1,0 +1,142 @@
+//go:build scenarios || e2e || postgres
+
+package passivation_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
+)
+
+func (w *world) damage(name string, i int) {
+	w.Helper()
+
+	addr, _ := segue.ParseAddress(jar(i))
+	if !w.disk(name).Damage(segue.ShardOf(addr, shards), []byte("p"+jar(i)+"\x00")) {
+		w.Fatal("no record to damage")
+	}
+}
+
+func (w *world) damageAll(name string) {
+	w.Helper()
+
+	for i := range jars {
+		w.damage(name, i)
+	}
+}
+
+// startPair starts two nodes, which mirror each other, and makes a deposit.
+func (w *world) startPair() (a, b *seguetest.Node) {
+	a = w.Start(w.config("a", "1.0.0", node.Mirrors(1)))
+	b = w.Start(w.config("b", "1.0.0", node.Mirrors(1)))
+	w.depositAll(a, "first", 1)
+	w.Advance(20 * time.Second)
+
+	return a, b
+}
+
+func (w *world) repairs(n *seguetest.Node, source string) int {
+	w.Helper()
+
+	return w.metric(n, fmt.Sprintf("segue_store_repairs_total{source=%q}", source))
+}
+
+// wantFirstDeposit requires the state and the request ID of the first deposit, and no loss.
+func (w *world) wantFirstDeposit(n *seguetest.Node) {
+	w.Helper()
+	w.depositAll(n, "first", 1)
+	w.wantNoLoss()
+}
+
+func (w *world) wantNoLoss() {
+	w.Helper()
+
+	if losses, err := w.Admin().Losses(w.Context()); err != nil || len(losses) > 0 {
+		w.Errorf("losses = %+v, %v, want none", losses, err)
+	}
+}
+
+func TestFetchRepairsFromTheOtherCopy(t *testing.T) {
+	inBoth(t, func(w *world) {
+		a, b := w.startPair()
+		w.damageAll("a")
+		w.wantFirstDeposit(a)
+		w.depositAll(a, "second", 2)
+		w.Advance(5 * time.Second)
+
+		if got := w.repairs(a, "peer") + w.repairs(b, "peer"); got != jars {
+			w.Errorf("%d repairs, want %d", got, jars)
+		}
+
+		w.Kill(b)
+		w.Advance(time.Second)
+	})
+}
+
+func TestScrubRepairsDamageAtRest(t *testing.T) {
+	for source, after := range map[string]time.Duration{"peer": idle, "memory": time.Hour} {
+		t.Run(source, func(t *testing.T) {
+			in(t, false, func(w *world) {
+				w.tune = func(cfg *node.Config) { cfg.PassivateAfter = after }
+				a, b := w.startPair()
+				w.damageAll("a")
+				w.Advance(time.Minute)
+
+				if got := w.repairs(a, source); got != jars {
+					w.Errorf("%d repairs, want %d", got, jars)
+				}
+
+				w.Kill(a, b) // the copies of a are now as good as those of b
+				w.damageAll("b")
+
+				a = w.Launch(w.config("a", "1.0.0", node.Mirrors(1)))
+				w.WaitReady(a, w.Launch(w.config("b", "1.0.0", node.Mirrors(1))))
+				w.wantFirstDeposit(a)
+			})
+		})
+	}
+}
+
+func TestSwapVerifiesTheMirrorsCopy(t *testing.T) {
+	for name, after := range map[string]time.Duration{"passive": idle, "in memory": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			in(t, false, func(w *world) {
+				w.tune = func(cfg *node.Config) { cfg.PassivateAfter = after }
+				a, b := w.Start(w.config("a", "1.0.0", node.Mirrors(1))), w.Start(w.config("b", "1.1.0", node.Mirrors(1)))
+				w.depositAll(a, "first", 1)
+				w.Advance(20 * time.Second)
+
+				w.damageAll("b")
+				w.WaitRollout(w.startRollout("1.1.0").Revision)
+				w.check(w.Stop(a))
+				w.Kill(b)
+
+				w.wantFirstDeposit(w.Start(w.config("b", "1.1.0", node.Mirrors(1))))
+			})
+		})
+	}
+}
+
+// The older release cannot read the owner's stored record, so the owner converts the process in its memory.
+func TestRollbackToADamagedMirror(t *testing.T) {
+	in(t, false, func(w *world) {
+		a := w.start("a", "1.0.0")
+		w.depositAll(a, "first", 1)
+
+		b := w.start("b", "2.0.0")
+		w.bake("2.0.0")
+		w.depositAll(b, "second", 2)
+		w.awaitPassive(a, jars)
+		w.awaitPassive(b, jars)
+		w.damageAll("a")
+
+		w.Undo()
+		w.check(w.Stop(b))
+		w.wantFirstDeposit(a)
+		w.depositAll(a, "third", 3)
+	})
+}
