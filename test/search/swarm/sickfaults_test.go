@@ -328,8 +328,8 @@ func (w *sickWorld) slowEverything() {
 // crashEverything is the only fault that may lose writes: those of the last async bound. Slow disks make use of that bound.
 // They also stop the acknowledgements up to two syncs before the crash.
 func (w *sickWorld) crashEverything() {
-	sync := pick[time.Duration](w.faults, 0, 0, 300, 700) * time.Millisecond
-	lead := 4 * sync
+	sync := pick[time.Duration](w.faults, 0, 0, 700, 3000) * time.Millisecond
+	lead := sync/2 + upTo(w.faults, 2*sync+1)
 
 	for _, m := range w.machines {
 		w.setSyncTime(m, sync)
@@ -337,7 +337,7 @@ func (w *sickWorld) crashEverything() {
 
 	w.restartBounds(lead + 2*time.Second)
 	w.after(lead, func() {
-		w.notef("FAULT all nodes crash; syncs have taken %v for %v", sync, lead)
+		w.notef("FAULT all nodes crash; syncs have taken %v for %v", sync, lead.Round(time.Millisecond))
 		w.oracle.excuseBetween(time.Now().Add(-node.DefaultAsyncBound-2*(sync+syncTime)), time.Now())
 		w.powerLoss(w.faults)
 

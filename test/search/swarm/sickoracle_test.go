@@ -294,5 +294,26 @@ func (w *sickWorld) auditPromise() {
 		return errors.Join(w.allReady(w.machines), w.readEverything(), w.oracle.unfinished())
 	})
 	w.watchStatus("the last events", func(admin.Status) error { return nil })
+	w.auditAsyncBound()
 	w.oracle.judge()
+}
+
+// auditAsyncBound requires that the lost writes of each witness span at most the bound, however slow the disks were.
+// Other accounts have entries whose times are unknown.
+func (w *sickWorld) auditAsyncBound() {
+	w.oracle.mu.Lock()
+	defer w.oracle.mu.Unlock()
+
+	lost := map[string][]time.Time{}
+	for _, d := range w.oracle.doubts {
+		lost[d.addresses[0]] = append(lost[d.addresses[0]], d.written)
+	}
+
+	for _, address := range w.witnesses {
+		if times := slices.SortedFunc(slices.Values(lost[address]), time.Time.Compare); len(times) > 0 {
+			if span := times[len(times)-1].Sub(times[0]); span > node.DefaultAsyncBound+4*w.Latency {
+				w.violatef("async bound", "%s has lost the writes of %v, from %s on", address, span, w.journal.clock(times[0]))
+			}
+		}
+	}
 }
