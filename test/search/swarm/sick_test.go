@@ -131,7 +131,8 @@ func newSickWorld(t *testing.T, p sickPlan) *sickWorld {
 		world: newWorld(t, p.plan), drawn: p, faults: rand.New(rand.NewPCG(p.seed, 102)),
 		cookie: testcluster.NewCookieFile(t), departed: map[string]time.Time{}, failovers: map[segue.ShardID]int{},
 	}
-	w.blocks, w.triggered, w.adjust = &blockCensus{}, make(chan func(), 1), w.configure
+	w.blocks, w.adjust = &blockCensus{}, w.configure
+	w.triggered = make(chan func(), 1)
 	w.step.began = time.Now()
 	w.restartBounds(0)
 	w.installLinks()
@@ -149,8 +150,16 @@ func (w *sickWorld) configure(m *machine, r *run, cfg *node.Config) {
 	}, nil, io.Discard)
 	w.must(err)
 
-	c.Name, c.Release, c.Kinds, c.Shards, c.Expect, c.Join = cfg.Name, cfg.Release, cfg.Kinds, cfg.Shards, cfg.Expect, cfg.Join
-	c.Logger, c.Network, c.Memory, c.PassivateAfter = cfg.Logger, cfg.Network, cfg.Memory, cfg.PassivateAfter
+	c.Name = cfg.Name
+	c.Release = cfg.Release
+	c.Kinds = cfg.Kinds
+	c.Shards = cfg.Shards
+	c.Expect = cfg.Expect
+	c.Join = cfg.Join
+	c.Logger = cfg.Logger
+	c.Network = cfg.Network
+	c.Memory = cfg.Memory
+	c.PassivateAfter = cfg.PassivateAfter
 	c.DrainTimeout = node.DefaultDrainTimeout // the harness has a shorter default
 	c.GatewayToken = "gateway-token-of-the-simulation"
 	c.Store = stallingStore{volume{cfg.Store, &m.filled, new(atomic.Int64)}, func() { m.awaitDisk(r) }}

@@ -36,7 +36,7 @@ func (w *sickWorld) deploy() {
 	case atRest:
 	case inReplacement:
 		w.replaceBySignal()
-	default:
+	case inRehearsal, inStages, inBake, inTrial, inStop, inRollback:
 		w.deployByRollout()
 	}
 }
@@ -48,7 +48,8 @@ func (w *sickWorld) successor() release {
 // replaceBySignal replaces the machines without a rollout, by those of the same release or of the next.
 func (w *sickWorld) replaceBySignal() {
 	to := w.release
-	if w.manual = chance(w.rand, 60); w.manual {
+	w.manual = chance(w.rand, 60)
+	if w.manual {
 		to = w.successor()
 	}
 
@@ -78,7 +79,7 @@ func (w *sickWorld) deployByRollout() {
 		w.after(upTo(w.rand, 2*time.Second), w.strike)
 	case inRollback:
 		w.rollBack()
-	default:
+	case atRest, inTrial, inStop, inReplacement:
 	}
 
 	won := w.awaitVerdict()
@@ -183,7 +184,8 @@ func (w *sickWorld) awaitVerdict() (won bool) {
 			return errors.New("the rollout is " + string(ro.Phase) + ": " + ro.Message)
 		}
 
-		if won = !rejected && !w.turnedBack(s); won {
+		won = !rejected && !w.turnedBack(s)
+		if won {
 			return w.allReady(w.fresh)
 		}
 

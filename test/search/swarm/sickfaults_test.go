@@ -67,6 +67,10 @@ func (c course) String() string {
 	return "[" + strings.Join(parts, ", ") + "]"
 }
 
+func pickMillis(r *rand.Rand, options ...int) time.Duration {
+	return time.Duration(pick(r, options...)) * time.Millisecond
+}
+
 func drawCourse(r *rand.Rand) course {
 	var (
 		urn []symptom
@@ -78,7 +82,7 @@ func drawCourse(r *rand.Rand) course {
 	}
 
 	c := course{chronic: chance(r, 30), dies: chance(r, 70)}
-	c.end = pick[time.Duration](r, 0, 1, 1, 1, 2, 2, 3, 4, 5, 6, 8, 11)*time.Second + upTo(r, time.Second)
+	c.end = time.Duration(pick(r, 0, 1, 1, 1, 2, 2, 3, 4, 5, 6, 8, 11))*time.Second + upTo(r, time.Second)
 
 	if c.chronic {
 		c.end = pick(r, 8*time.Second, 8*time.Second, 15*time.Second, 35*time.Second)
@@ -168,7 +172,8 @@ func (w *sickWorld) sicken(m *machine) {
 				}
 			}
 
-			if cures = append(cures, cure); s.span > 0 {
+			cures = append(cures, cure)
+			if s.span > 0 {
 				w.after(s.span, cure)
 			}
 		})
@@ -225,7 +230,7 @@ func (w *sickWorld) setSyncTime(m *machine, d time.Duration) {
 }
 
 func (w *sickWorld) slowDisk(m *machine) func() {
-	delay := pick[time.Duration](w.faults, 200, 700, 1500, 3000) * time.Millisecond
+	delay := pickMillis(w.faults, 200, 700, 1500, 3000)
 	w.notef("FAULT the syncs of %s take %v", m, delay)
 	w.setSyncTime(m, delay)
 
@@ -253,7 +258,8 @@ func (w *sickWorld) fillDisk(m *machine) func() {
 	}
 
 	return func() {
-		if m.filled.Store(0); !w.broken {
+		m.filled.Store(0)
+		if !w.broken {
 			m.disk.Inject(memstore.Faults{})
 		}
 	}
@@ -300,8 +306,8 @@ func (w *sickWorld) crashVictim(m *machine) func() {
 
 // slowEverything delays all links, all disks, or both.
 func (w *sickWorld) slowEverything() {
-	delay := pick[time.Duration](w.faults, 150, 400, 600) * time.Millisecond
-	sync := pick[time.Duration](w.faults, 200, 700, 1500) * time.Millisecond
+	delay := pickMillis(w.faults, 150, 400, 600)
+	sync := pickMillis(w.faults, 200, 700, 1500)
 	span := pick(w.faults, 5*time.Second, 12*time.Second, 20*time.Second)
 
 	switch w.faults.IntN(4) {
@@ -328,7 +334,7 @@ func (w *sickWorld) slowEverything() {
 // crashEverything is the only fault that may lose writes: those of the last async bound. Slow disks make use of that bound.
 // They also stop the acknowledgements up to two syncs before the crash.
 func (w *sickWorld) crashEverything() {
-	sync := pick[time.Duration](w.faults, 0, 0, 700, 3000) * time.Millisecond
+	sync := pickMillis(w.faults, 0, 0, 700, 3000)
 	lead := sync/2 + upTo(w.faults, 2*sync+1)
 
 	for _, m := range w.machines {

@@ -83,10 +83,13 @@ func (w *sickWorld) drawLinks(m *machine, what string) linkSet {
 }
 
 func (w *sickWorld) slowLinks(m *machine) func() {
-	delay := pick[time.Duration](w.faults, 150, 400, 600, 600, 1200, 3000) * time.Millisecond
+	delay := pickMillis(w.faults, 150, 400, 600, 600, 1200, 3000)
 	jitter := pick(w.faults, 0, 0, delay)
 	s := w.drawLinks(m, fmt.Sprintf("take %v, and up to %v more", delay, jitter))
-	w.changeLinks(func(l *linkFaults) { l.slow, l.delay, l.jitter = s, delay, jitter })
+	w.changeLinks(func(l *linkFaults) {
+		l.slow = s
+		l.delay, l.jitter = delay, jitter
+	})
 
 	return func() { w.changeLinks(func(l *linkFaults) { l.slow = linkSet{} }) }
 }

@@ -203,11 +203,13 @@ func (w *sickWorld) inspect() (s admin.Status, err error) {
 
 	err = w.aside(callTimeout, func(ctx context.Context) error {
 		c, status, err := w.consultHealthy(ctx)
-		if s = status; err != nil || s.Index <= w.inspected {
+		s = status
+		if err != nil || s.Index <= w.inspected {
 			return err
 		}
 
-		if losses, err = c.Losses(ctx); err != nil {
+		losses, err = c.Losses(ctx)
+		if err != nil {
 			return err
 		}
 
@@ -249,7 +251,9 @@ func hostOf(name string) string {
 var judgedEvents = []string{"member.suspended", "member.given_up", "shard.taken_over", "shard.unmirrored", "leader.elected", "rollout.phase"}
 
 func (w *sickWorld) judgeEvent(e admin.Event) {
-	at, victim, name := w.journal.clock(e.Time), w.victim.Load(), hostOf(e.Node)
+	at := w.journal.clock(e.Time)
+	victim := w.victim.Load()
+	name := hostOf(e.Node)
 	left, deleted := w.departed[name]
 	healthy := (victim == nil || name != victim.name) && (!deleted || e.Time.Before(left)) && w.drawn.trouble != allCrash
 
@@ -262,7 +266,8 @@ func (w *sickWorld) judgeEvent(e admin.Event) {
 		}
 	case "shard.taken_over":
 		for _, shard := range e.Shards {
-			if w.failovers[shard]++; w.failovers[shard] > 1 && w.drawn.trouble == allSlow {
+			w.failovers[shard]++
+			if w.failovers[shard] > 1 && w.drawn.trouble == allSlow {
 				w.violatef("failover chain", "at %s, shard %d fails over again", at, shard)
 			}
 		}

@@ -51,7 +51,8 @@ func (w *world) slowDisks(r *rand.Rand) {
 // node runs, because the supervisor opens the log on the goroutine that drives the world.
 func (w *world) delayLog(m *machine, r *run) {
 	w.t.Cleanup(sabotage.SlowWrites(filepath.Join(w.cluster.Dir(m.dir), "raft.db"), func() time.Duration {
-		if m.awaitDisk(r); r.exited.Load() {
+		m.awaitDisk(r)
+		if r.exited.Load() {
 			return 0
 		}
 
