@@ -25,6 +25,9 @@ func KeptCoverage(r *Replica) coverage.Coverage { return protocol.KeptCoverage(r
 // Opened is like [Replica.Admitted], but is also true if the Raft log has recorded losses that are not accepted yet.
 func Opened(r *Replica) bool { return protocol.Opened(r) }
 
+// Includes reports whether an owner has loaded its shard with every write up to a position, and has lost no process.
+func Includes(r *Replica, at coverage.Position) bool { return protocol.Includes(r, at) }
+
 // Cut calls f for those replicas of a shard and its quarantined processes that belong in a checkpoint, under their
 // shared lock. The driver acknowledges nothing to a peer afterwards.
 func (d *Driver) Cut(shard segue.ShardID, f func(id segue.ShardID, r *Replica)) {

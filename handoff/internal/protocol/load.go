@@ -79,6 +79,7 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	}
 
 	verdict := r.judgeLoaded(l, damaged)
+	r.noteResumption(l, &verdict)
 	r.admission.deferred = coverage.Verdict{}
 	r.enforce(&verdict, FormerOwner(r), out)
 

@@ -18,7 +18,8 @@ type storedCopy struct {
 	withheld map[segue.Address][]Write // writes that a target may not issue to a shared store until the commit
 	saving   map[segue.Address]bool    // processes whose stored state is outdated, and that wait to be stored whole
 	unstored map[segue.Address]bool    // processes whose last change this node cannot store
-	covered  summary                   // of the stored coverage; zero if that must be written
+	resumed  resumption
+	covered  summary // of the stored coverage; zero if that must be written
 
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none

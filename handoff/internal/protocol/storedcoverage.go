@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -93,7 +92,7 @@ func (r *Replica) judgeLoaded(l *Loaded, damaged []string) coverage.Verdict {
 	case l.Marker == MarkerIncomplete && !r.cameWithLoss():
 		stated.Unlisted = cmp.Or(stated.Unlisted, coverage.NotStored)
 	case l.Unsynced:
-		stated.Lost = append(stated.Lost, fmt.Sprintf("(possibly: async writes of the last %v)", r.cfg.Storage.Bound))
+		stated.Lost = append(stated.Lost, coverage.AsyncWrites(r.cfg.Storage.Bound.String()))
 	}
 
 	return r.judge(&stated, found)

@@ -97,6 +97,14 @@ func Unlisted(names []string) bool {
 	})
 }
 
+const asyncWrites = "(possibly: async writes of the last "
+
+// AsyncWrites describes, in a loss record, the writes of a final period that a crash may have kept from a store.
+func AsyncWrites(period string) string { return asyncWrites + period + ")" }
+
+// BeyondAsync reports whether a name in a loss record is anything but [AsyncWrites].
+func BeyondAsync(name string) bool { return !strings.HasPrefix(name, asyncWrites) }
+
 // OfWrites reports whether a name in a loss record describes writes that running processes may lack. All such
 // descriptions begin alike, as [Rewound] does.
 func OfWrites(name string) bool { return strings.HasPrefix(name, "(possibly: ") }

@@ -39,6 +39,8 @@ type Successor struct {
 	Index uint64
 	// Older is set while the successor runs a process that resumed from an older state than the copy has.
 	Older bool
+	// Includes is set if the successor has resumed with every write of the copy, so that its losses are of later writes.
+	Includes bool
 }
 
 // A Proof permits a deletion. The zero value permits none.
@@ -72,5 +74,5 @@ func (s Successor) Lacks(c Copy) bool {
 		c.Since = 0
 	}
 
-	return (s.Lossy || s.Accepted > c.Since) && (s.Lost == 0 || s.Lost > c.Since)
+	return !s.Includes && (s.Lossy || s.Accepted > c.Since) && (s.Lost == 0 || s.Lost > c.Since)
 }

@@ -58,6 +58,8 @@ type Service struct {
 	writing chan struct{} // a semaphore for the partial file
 	exiting atomic.Bool
 
+	unanswered atomic.Pointer[time.Time] // when [Service.Included] last timed out
+
 	mu      sync.Mutex // guards the fields below
 	files   []file
 	dropped []memoryShard // not written yet
@@ -128,6 +130,8 @@ func (s *Service) sweepFiles(ctx context.Context, newer map[string]*savedProcess
 // only in the shards that have had a loss since.
 func (s *Service) sweepFile(ctx context.Context, f *file, next Successors, newer map[string]*savedProcess) error {
 	listed := max(f.origin.Index, uint64(s.Cluster.Inc()))
+	s.askAgain(ctx, f, next)
+
 	proof, _ := judge(f.origin.Shards, listed, next)
 
 	lost := slices.DeleteFunc(slices.Clone(f.origin.Shards), func(shard backupfile.RetainedShard) bool {

@@ -81,6 +81,9 @@ type Claim struct {
 	Accepted uint64        `msgpack:"a"`
 	// Lost is set if the shard has unaccepted losses, and says that the log had all of them by this index.
 	Lost uint64 `msgpack:"x,omitempty"`
+	// WriteEpoch and Writes, if set, are a position up to which the shard has every write. Segue 0.6.0 refuses them.
+	WriteEpoch segue.Epoch `msgpack:"p,omitempty"`
+	Writes     uint64      `msgpack:"w,omitempty"`
 }
 
 // Claims is the request and the response of [OpAdmitted]. It is part of the wire format.
@@ -173,6 +176,10 @@ func (s *Service) holds(c Claim) (ok bool) {
 
 	s.Lifecycle.Driver().Inspect(c.Shard, func(r *handoff.Replica) {
 		ok = handoff.Opened(r) && (c.Lost != 0 || r.Admitted()) && r.View().Epoch == c.Epoch && r.View().Accepted == c.Accepted
+
+		if at := (coverage.Position{Epoch: c.WriteEpoch, Writes: c.Writes}); at.Known() {
+			ok = ok && handoff.Includes(r, at)
+		}
 	})
 
 	// The table is read last, because the replica forgets a loss once the table has it.
