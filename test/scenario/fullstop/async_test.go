@@ -63,3 +63,51 @@ func TestAcceptanceKeepsTheNewerCopyOfALateMirror(t *testing.T) {
 		}
 	}, withSimulatedStore)
 }
+
+// Each crash records a possible loss, but the copy that did not resume has no write that the other lacks.
+func TestRepeatedCrashesRetainNoCopies(t *testing.T) {
+	simulate(t, stores["async"], func(s *site) {
+		for range 4 {
+			s.writeAll()
+			s.Kill(nodesOf(s.machines)...)
+			s.start(s.machines...)
+			s.wantPages()
+			s.awaitMirrors()
+		}
+
+		s.Advance(2 * time.Minute)
+
+		if losses, err := s.entry().Admin().Losses(s.t.Context()); len(losses) == 0 || err != nil {
+			s.t.Fatalf("Losses() = %+v, %v; want some", losses, err)
+		}
+
+		if all, err := s.entry().Admin().Copies(s.t.Context()); len(all.Copies) > 0 || err != nil {
+			s.t.Errorf("Copies() = %+v, %v; want none", all, err)
+		}
+	})
+}
+
+// The shard resumes without a write that only the late mirror has, and overtakes it before and after a further crash.
+func TestRepeatedCrashesKeepTheOnlyCopyOfAWrite(t *testing.T) {
+	simulate(t, stores["async"], func(s *site) {
+		mirror, others := s.crashAfterAnUnsyncedWrite()
+		s.start(others...)
+		s.Advance(time.Minute)
+
+		for range 2 {
+			s.write(0, addPages{Count: 1})
+			s.write(0, addPages{Count: 1})
+			s.Advance(2 * time.Second)
+			s.Kill(nodesOf(others)...)
+			s.start(others...)
+			s.Advance(time.Minute)
+		}
+
+		s.start(mirror)
+		s.Advance(2 * time.Minute)
+
+		if !slices.Contains(s.retained(mirror), addressOf(0)) {
+			s.t.Errorf("%s has retained %v, want %s", mirror.name, s.retained(mirror), addressOf(0))
+		}
+	}, withSimulatedStore)
+}

@@ -70,6 +70,10 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 	// A load makes this node the owner, so no successor has the state. Only an operator can then consent to deleting the copy.
 	e.Successor.Admitted = e.Successor.Admitted && (j.Op != handoff.WriteLoad || e.Successor.Lacks(held))
 
+	if j.Op == handoff.WriteClear && !j.exported && e.Successor.Lacks(held) {
+		e.Successor.Includes = w.Retainer.Included(ctx, j.Home, held, at)
+	}
+
 	if proof := disposal.Judge(e); proof.Valid() {
 		return proof, nil
 	}
