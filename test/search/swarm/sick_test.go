@@ -238,4 +238,11 @@ func (w *sickWorld) halt() {
 	w.report(w.drawn, "sick")
 
 	w.cluster.Kill(w.cluster.Nodes()...)
+
+	// An admin client's dial outlives its request, and must not stay blocked.
+	w.installLinks()
+
+	if m := w.victim.Load(); m != nil {
+		w.networkHost(m).Thaw()
+	}
 }
