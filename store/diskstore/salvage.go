@@ -73,7 +73,7 @@ func (s *salvage) page(id uint64) []byte {
 		return nil
 	}
 
-	page = append(page, make([]byte, overflow*pageSize)...)
+	page = slices.Concat(page, make([]byte, overflow*pageSize))
 	_, _ = s.file.ReadAt(page[pageSize:], int64(id+1)*pageSize) // the unread records fail their checksums
 
 	return page

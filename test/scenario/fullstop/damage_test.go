@@ -194,6 +194,24 @@ func TestDamagedPageWithoutAMirrorIsALoss(t *testing.T) {
 	})
 }
 
+func TestStopRepairsDamagedPagesFromMemory(t *testing.T) {
+	simulate(t, "--durability sync", func(s *site) {
+		s.fillPages()
+
+		for range 2 {
+			s.write(0, addPages{Count: 1, Bytes: 2 << 20}) // bypasses the logs of its holders, and so empties them
+		}
+
+		owner, mirror := s.holders(0)
+		for _, m := range []*machine{owner, mirror} {
+			s.zeroPagesWith(m, "pjournal/")
+		}
+
+		s.restart(func() {})
+		s.wantIntact()
+	})
+}
+
 func withMemoryStore(m *machine) { m.store = memstore.New(memstore.Config{}) }
 
 func TestDamagedRecordAtAStart(t *testing.T) {

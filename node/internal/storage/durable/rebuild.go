@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,16 @@ type rebuilds struct {
 	done   atomic.Uint64
 	wanted atomic.Uint64 // a rebuild is due while this exceeds done
 	failed time.Time     // only the committing goroutine uses it
+	holed  sync.Map      // the number of the rebuild that holed a shard, until that shard is repaired
+}
+
+// leftHoles reports whether the store still lacks records that a rebuild has lost.
+func (r *rebuilds) leftHoles() bool {
+	for range r.holed.Range {
+		return true
+	}
+
+	return false
 }
 
 // file returns the store if it can be rebuilt, or nil.
@@ -77,15 +88,16 @@ func (w *Writer) rebuildIfDue(ctx context.Context) bool {
 		return false
 	}
 
-	r.done.Add(1)
+	number := r.done.Add(1)
 	w.layouts.forgetIf(func(*layout) bool { return true })
 	logRebuild(ctx, w.Log, &damage)
 	w.Repaired(FromFile)
 
 	for _, b := range marks {
-		if b.Shard != metaShard {
+		if uint32(b.Shard) < w.Cluster.Shards() {
+			r.holed.Store(b.Shard, number)
 			w.suspect(b.Shard)
-		} else if w.verified() {
+		} else if b.Shard == metaShard && w.verified() {
 			w.enqueue(&job{enrols: true})
 		}
 	}

@@ -80,10 +80,9 @@ func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queu
 		var entry []byte
 
 		switch {
-		case r.Role() == handoff.Owner:
 		case h.Stateless:
 			entry = statelessEntry()
-		case h.Encodable:
+		case h.Encodable && r.Role() != handoff.Owner:
 			entry, _ = w.snapshotOf(shard, addr, h, d.Self()) // after a failure, the twin may have it
 		}
 
@@ -120,9 +119,13 @@ func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr s
 		return false, err
 	}
 
-	var chain handoff.Chain
-	if !a.Found || chain.Add(a.Value, w.Host.LimitsOf(addr.Kind)) != nil {
+	if !a.Found {
 		return false, nil
+	}
+
+	var chain handoff.Chain
+	if err := chain.Add(a.Value, w.Host.LimitsOf(addr.Kind)); err != nil {
+		return false, fmt.Errorf("failed to decode the other copy of %s: %w", addr, err)
 	}
 
 	for poll, behind := 0, true; behind && poll < catchUpPolls && (poll == 0 || clock.Pause(ctx, catchUpPoll)); poll++ {

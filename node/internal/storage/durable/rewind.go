@@ -136,12 +136,12 @@ func (w *Writer) confirmRepairs(ctx context.Context) bool {
 	return !w.Lifecycle.Driver().Incomplete() && w.Flush(ctx) == nil && w.rewrites.CompareAndSwap(begun, 0)
 }
 
-// LacksWrites reports whether the store was found empty, replaced or rewound, or could not be verified, so that memory
+// LacksWrites reports whether the store was found empty, replaced, rewound or damaged, or could not be verified, so that memory
 // may have the only copy.
 func (w *Writer) LacksWrites() bool {
 	fault := w.health.fault.Load()
 
-	return w.rewrites.Load() > 0 || w.unverified.Load() || (fault != nil && errors.Is(*fault, errWrongStore))
+	return w.rewrites.Load() > 0 || w.unverified.Load() || w.rebuilds.leftHoles() || (fault != nil && errors.Is(*fault, errWrongStore))
 }
 
 // AwaitRepairs lets a stopping node finish writing what the store has lost, until ctx is done.

@@ -27,7 +27,7 @@ const (
 	scrubStep    = 256 << 10        // bytes between two pauses
 	processBytes = 256              // what a process counts in addition to its records
 
-	verifyRounds   = 8 // checks of a copy that a swap waits for
+	verifyRounds   = 8 // checks of a copy that a swap or a stop waits for
 	maxRepairRetry = time.Minute
 )
 
@@ -39,7 +39,17 @@ type scrubQueue struct {
 
 	mu       sync.Mutex // guards the fields below
 	suspects map[segue.ShardID]bool
+	running  map[segue.ShardID]bool // the former suspects that are not intact yet
 	swaps    map[segue.ShardID]segue.SessionID
+}
+
+// finish notes that a shard is intact.
+func (q *scrubQueue) finish(shard segue.ShardID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	delete(q.running, shard)
+	wake.Signal(q.wake) // it may be suspected again
 }
 
 // suspect has a shard of an embedded store checked soon, and again until it is intact.
@@ -81,8 +91,6 @@ func (w *Writer) Scrub(ctx context.Context) {
 		}
 	})
 
-	var repairing sync.Map // of the shards with a running repairShard
-
 	for {
 		w.scrub.mu.Lock()
 		for shard, id := range w.scrub.swaps {
@@ -90,13 +98,10 @@ func (w *Writer) Scrub(ctx context.Context) {
 		}
 
 		for shard := range w.scrub.suspects {
-			if _, running := repairing.LoadOrStore(shard, true); !running {
-				group.Go(func() {
-					w.repairShard(ctx, shard)
-					repairing.Delete(shard)
-					wake.Signal(w.scrub.wake)
-				})
+			if !w.scrub.running[shard] {
+				w.scrub.running[shard] = true
 				delete(w.scrub.suspects, shard)
+				group.Go(func() { w.repairShard(ctx, shard) })
 			}
 		}
 
@@ -184,10 +189,14 @@ func (w *Writer) repairShard(ctx context.Context, shard segue.ShardID) {
 
 		if unreadable := broken(err) && !errors.Is(err, errUnrepaired); unreadable {
 			reported, backoff.Max = true, rebuildRetry
-			w.reportUnreadable(ctx, shard, shard, err)
+			_ = w.reportUnreadable(ctx, shard, shard, err) // no caller waits for the fault
 		} else if reported {
 			reported = false
 			w.health.setUnreadable(shard, nil)
+		}
+
+		if err == nil {
+			w.scrub.finish(shard)
 		}
 
 		if err == nil || !backoff.Wait(ctx) {
@@ -196,8 +205,8 @@ func (w *Writer) repairShard(ctx context.Context, shard segue.ShardID) {
 	}
 }
 
-// verifySwap tells the driver whether the copy of a mirror is intact, after any repairs.
-func (w *Writer) verifySwap(ctx context.Context, shard segue.ShardID, id segue.SessionID) {
+// makeIntact checks a shard until it is intact, for a few seconds at most.
+func (w *Writer) makeIntact(ctx context.Context, shard segue.ShardID) error {
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 
 	err := w.checkShard(ctx, shard, nil)
@@ -205,7 +214,12 @@ func (w *Writer) verifySwap(ctx context.Context, shard segue.ShardID, id segue.S
 		err = w.checkShard(ctx, shard, nil)
 	}
 
-	switch {
+	return err
+}
+
+// verifySwap tells the driver whether the copy of a mirror is intact, after any repairs.
+func (w *Writer) verifySwap(ctx context.Context, shard segue.ShardID, id segue.SessionID) {
+	switch err := w.makeIntact(ctx, shard); {
 	case ctx.Err() != nil:
 	case err != nil:
 		w.suspect(shard)
@@ -250,10 +264,14 @@ func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(
 	case rebuilt != w.rebuilds.done.Load():
 		return errUnrepaired
 	case holed:
-		return w.closeShard(ctx, shard, rebuilt)
+		err = w.closeShard(ctx, shard, rebuilt)
 	}
 
-	return nil
+	if err == nil {
+		w.rebuilds.holed.CompareAndDelete(shard, rebuilt)
+	}
+
+	return err
 }
 
 // closeShard removes the mark of a holed shard that has all its processes again.

@@ -26,12 +26,18 @@ func (w *Writer) VerifyHeld(ctx context.Context) error {
 		return nil
 	}
 
+	rebuilt := w.rebuilds.done.Load()
+
 	for shard := range segue.ShardID(w.Cluster.Shards()) {
-		if err := w.verifyShard(ctx, shard); err != nil {
+		if err := w.readRebuilding(ctx, func() error { return w.verifyShard(ctx, shard) }); err != nil {
 			w.unverified.Store(ctx.Err() == nil)
 
 			return fmt.Errorf("failed to verify shard %d in the store: %w", shard, err)
 		}
+	}
+
+	if w.rebuilds.done.Load() != rebuilt { // that may have holed a shard that was already verified
+		return w.VerifyHeld(ctx)
 	}
 
 	return nil
@@ -39,7 +45,7 @@ func (w *Writer) VerifyHeld(ctx context.Context) error {
 
 func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
 	held, scan := w.heldVersions(shard)
-	if len(held) == 0 && !scan {
+	if _, holed := w.rebuilds.holed.Load(shard); len(held) == 0 && !scan && !holed {
 		return nil
 	}
 
@@ -48,7 +54,8 @@ func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
 	}
 
 	// The next load reports an incomplete copy by itself.
-	if marker, _, err := w.marker(ctx, shard); err != nil || marker != handoff.MarkerComplete {
+	marker, holed, err := w.marker(ctx, shard)
+	if err != nil || (marker != handoff.MarkerComplete && !holed) {
 		return err
 	}
 
@@ -64,7 +71,10 @@ func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
 		return same
 	})
 
-	if w.rewriteDiffering(ctx, shard, held, stored) == 0 {
+	switch rewritten := w.rewriteDiffering(ctx, shard, held, stored); {
+	case holed:
+		return w.makeIntact(ctx, shard)
+	case rewritten == 0:
 		return nil
 	}
 

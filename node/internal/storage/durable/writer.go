@@ -119,7 +119,8 @@ func NewWriter(cfg Config) *Writer {
 	w.successors = make(chan retain.Successors, 1)
 	w.successors <- nil
 	w.scrub.wake = make(chan struct{}, 1)
-	w.scrub.suspects, w.scrub.swaps = map[segue.ShardID]bool{}, map[segue.ShardID]segue.SessionID{}
+	w.scrub.suspects, w.scrub.running = map[segue.ShardID]bool{}, map[segue.ShardID]bool{}
+	w.scrub.swaps = map[segue.ShardID]segue.SessionID{}
 	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
 	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
 
