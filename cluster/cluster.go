@@ -51,6 +51,7 @@ type Cluster struct {
 	locks     locks
 	joiner    *joiner
 	profiles  profiles
+	lapse     lapse
 	absences  absences
 	disks     disks
 	yielder   *yielder

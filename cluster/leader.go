@@ -212,10 +212,7 @@ func (w *work) duties(ctx context.Context) {
 		w.writeGenesis(ctx)
 	}
 
-	if partitioned && time.Since(w.handed) > handOverEvery {
-		w.handed = time.Now()
-		w.c.handOver(ctx)
-	}
+	w.resignIfUnfit(ctx, partitioned)
 
 	var group sync.WaitGroup
 	defer group.Wait()

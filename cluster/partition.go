@@ -38,12 +38,29 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 	return true
 }
 
+// resignIfUnfit transfers leadership if this leader is partially partitioned or sick.
+func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
+	c := w.c
+
+	switch {
+	case time.Since(w.handed) <= handOverEvery:
+		return
+	case partitioned:
+		c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
+	case c.profiles.sick.Load() && len(voterIDs(c.raft)) > 1:
+		c.cfg.Logger.WarnContext(ctx, "this node is sick; transferring leadership")
+	default:
+		return
+	}
+
+	w.handed = time.Now()
+	c.handOver(ctx)
+}
+
 // handOver transfers leadership to another voter.
 func (c *Cluster) handOver(ctx context.Context) {
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
-
-	c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
 
 	servers, _, err := c.raft.Servers()
 

@@ -42,6 +42,7 @@ type profiles struct {
 	sent     profileReceipt // owned by the goroutine that renews the lease
 	repeatAt time.Time      // when to resend the profile after a failed report, or zero; owned by the same goroutine
 	unproven atomic.Bool    // see [Cluster.ReportedUnproven]
+	sick     atomic.Bool    // the latest profile has Sick set
 
 	mu       sync.Mutex // guards the field below
 	reported map[segue.NodeID]profileBody
@@ -64,6 +65,8 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 	}
 
 	body := &profileBody{Inc: c.Inc(), Profile: c.cfg.Profile(), Withdrawn: c.withdrawn.Load()}
+	c.profiles.sick.Store(body.Profile.Sick != "")
+
 	if c.cfg.Standings != nil {
 		body.Standings = c.cfg.Standings()
 	}

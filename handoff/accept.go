@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
@@ -27,6 +28,11 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	defer cancel()
 
 	l := newResumableConn(conn, d.cfg.Silence)
+	l.greeted = true
+
+	if d.cfg.Blame != nil {
+		l.greeting = d.cfg.OpenTimeout / 2
+	}
 
 	t, payload, err := wire.ReadOne(l)
 	if err != nil {
@@ -52,11 +58,11 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	st.compares.Store(speaks(conn, frame.CompareVersion))
 
 	if speaks(conn, resumeVersion) {
-		st.resumable(l, hello.Session, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, peer, received) })
+		st.resumable(l, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, received) })
 	}
 
 	d.mu.Lock()
-	d.served[st] = served{from, hello.Session, hello.Shards, l}
+	d.served[st] = true
 	d.mu.Unlock()
 
 	defer d.leave(hello, st)
@@ -69,6 +75,8 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	}
 
 	st.sendRaw(welcome)
+
+	l.heard, l.greeted = time.Time{}, true
 
 	writer := make(chan struct{})
 
@@ -151,7 +159,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello f
 // a shard that already has a stream for the session, or whose log does not show the session as opened by that
 // peer. An unlogged pairing needs no log entry; standby reports whether the session is such a pairing.
 func (d *Driver) join(from Peer, hello frame.HelloBody, standbyCommits bool) (st *stream, ready []segue.ShardID, standby bool) {
-	st = newStream(nil)
+	st = newStream(nil, farEnd{d: d, peer: from, session: hello.Session, shards: hello.Shards})
 
 	d.mu.Lock()
 	// This node's next session needs a higher ID, and the ID of an unlogged pairing may never appear in the log.

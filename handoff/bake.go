@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
@@ -60,31 +61,23 @@ func (x *session) mirrors() bool {
 	})
 }
 
-// served describes a stream whose peer may be, or become, a mirror of this node's shards.
-type served struct {
-	peer    Peer
-	session segue.SessionID
-	shards  []segue.ShardID
-	line    *resumableConn // set only at the target
-}
-
 // mirrorLost drops a mirror on all its streams after it has timed out on one, so that writes stall once rather
 // than once for each session.
-func (d *Driver) mirrorLost(mirror Peer) {
-	var lost []served
+func (d *Driver) mirrorLost(mirror Peer, why error) {
+	var lost []*farEnd
 
 	d.mu.Lock()
 
-	for st, s := range d.served {
-		if s.peer == mirror && st.awaitsConfirm() {
+	for st := range d.served {
+		if st.far.peer == mirror && st.awaitsConfirm() {
 			st.fail(errLate)
 
-			lost = append(lost, s)
+			lost = append(lost, &st.far)
 		}
 	}
 
 	d.mu.Unlock()
-	d.cfg.Logger.Warn("mirror timed out; dropping it", "node", mirror.Node, "sessions", len(lost), "limit", d.cfg.Confirm)
+	d.cfg.Logger.Warn("mirror timed out; dropping it", "node", mirror.Node, "sessions", len(lost), "limit", d.cfg.Confirm, "because", why)
 
 	for _, s := range lost {
 		for _, shard := range s.shards {
@@ -102,6 +95,7 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 	}
 
 	s.ending = id
+	s.pairings.failed(protocol.BorrowView(s.replica).Mirror, d.cfg.Backoff) // gives the leader time to assign another node
 
 	d.spawn(func(ctx context.Context) {
 		d.cfg.Logger.InfoContext(ctx, "mirror ended", "shard", s.shard, "session", id, "because", why)
@@ -113,92 +107,11 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 				return nil
 			}
 
+			if d.cfg.Yielding() {
+				return errYielding
+			}
+
 			return errors.Join(errMirrored, d.cfg.Arbiter.OutOfSync(ctx, id, []segue.ShardID{s.shard}))
 		})
 	})
-}
-
-// pendingConfirm is a frame that a mirror has to confirm.
-type pendingConfirm struct {
-	shard segue.ShardID
-	// The number of checks by [stream.watch] that found this frame the oldest unconfirmed one. It starts negative
-	// for a large frame, which thus gets more time.
-	checks int
-}
-
-// confirmChecks is the number of periodic checks after which a confirmation is late. Checks are counted instead of
-// elapsed time so that a stall of this node, during which the confirmation may have arrived unread, counts only
-// once.
-const confirmChecks = 5
-
-// expectConfirm notes that the mirror at the other end has to confirm a frame, and calls late if the confirmation
-// is overdue. The limit is [Config].Confirm, plus as much again for each [MaxRecord] bytes of size.
-func (s *stream) expectConfirm(shard segue.ShardID, size int, cfg *Config, late func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.mirror = true
-	s.owed = append(s.owed, pendingConfirm{shard: shard, checks: -size / (MaxRecord / confirmChecks)})
-
-	if !s.watched {
-		s.watched = true
-
-		time.AfterFunc(cfg.Confirm/confirmChecks, func() { s.watch(cfg, late) })
-	}
-}
-
-// noteConfirm marks the oldest pending frame of a shard as confirmed. A shard's frames are confirmed in order.
-func (s *stream) noteConfirm(shard segue.ShardID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if i := slices.IndexFunc(s.owed, func(d pendingConfirm) bool { return d.shard == shard }); i == 0 {
-		s.owed = s.owed[1:]
-	} else if i > 0 {
-		s.owed = slices.Delete(s.owed, i, i+1)
-	}
-}
-
-// cancelConfirms drops the pending confirmations of a shard whose mirror has ended.
-func (s *stream) cancelConfirms(shard segue.ShardID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.owed = slices.DeleteFunc(s.owed, func(d pendingConfirm) bool { return d.shard == shard })
-}
-
-// awaitsConfirm reports whether the other end is a mirror.
-func (s *stream) awaitsConfirm() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	return s.mirror
-}
-
-// watch periodically checks the oldest pending confirmation, and calls late if it is overdue.
-func (s *stream) watch(cfg *Config, late func()) {
-	every, limit := max(cfg.Confirm/confirmChecks, 1), confirmChecks
-	if cfg.Journal != nil { // a confirmation may wait for the mirror's store
-		limit += int(cfg.DiskAllowance() / every)
-	}
-
-	s.mu.Lock()
-
-	overdue := false
-	s.watched = s.err == nil && len(s.owed) > 0
-
-	if s.watched {
-		s.owed[0].checks++
-		overdue = s.owed[0].checks >= limit
-	}
-
-	if s.watched && !overdue {
-		time.AfterFunc(every, func() { s.watch(cfg, late) })
-	}
-
-	s.mu.Unlock()
-
-	if overdue {
-		late()
-	}
 }

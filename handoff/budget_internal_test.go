@@ -14,7 +14,7 @@ import (
 
 func TestStreamBudget(t *testing.T) {
 	mib := func(n int) *Frame { return &Frame{Kind: FrameResult, Record: Sealed{Bytes: make([]byte, n<<20)}} }
-	s := newStream(nil)
+	s := newStream(nil, farEnd{})
 
 	for range 4 {
 		if s.full() {

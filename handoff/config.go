@@ -66,6 +66,13 @@ type Config struct {
 	// ends before the new one is copied.
 	Switcher Switcher
 
+	// Blame is called while a mirror or the target of a pairing is late or unreachable. It returns why that peer is at
+	// fault, or nil to keep waiting, because the fault may be this node's. It may block. Default: the peer is always at fault.
+	Blame func(ctx context.Context, peer Peer) error
+	// Yielding reports whether this node is making its mirrors take over. It ends no mirror meanwhile. It must not
+	// block, and may be nil.
+	Yielding func() bool
+
 	// Packer lets idle processes travel in blocks. Nil: each moves singly.
 	Packer Packer
 
@@ -91,12 +98,11 @@ type Config struct {
 	// Silence is the idle time after which a stream counts as lost. Default 1 s.
 	Silence time.Duration
 	// Resume is how long a source tries to reconnect a broken stream, while clients wait. The target waits twice
-	// as long, because it may notice the break before the source does. Default 200 ms.
+	// as long, because it may notice the break before the source does. Blame can extend both. Default 200 ms.
 	Resume time.Duration
 	// Soak limits how long a former owner forwards requests that still reach it to the new owner. Default 5 s.
 	Soak time.Duration
-	// Confirm is how long a mirror may take to store an update before it is dropped. Default 1
-	// s.
+	// Confirm is how long a mirror that is at fault may take to store an update before it is dropped. Default 1 s.
 	Confirm time.Duration
 	// Backoff is the delay before a shard is retried with the same target after an Abort. It
 	// doubles, up to 8 times this value. Default 1 s.
@@ -216,6 +222,10 @@ func (c Config) withDefaults() Config {
 
 	if c.DiskAllowance == nil {
 		c.DiskAllowance = func() time.Duration { return 0 }
+	}
+
+	if c.Yielding == nil {
+		c.Yielding = func() bool { return false }
 	}
 
 	if c.Logger == nil {

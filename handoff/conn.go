@@ -41,27 +41,32 @@ type resumableConn struct {
 	offerReady chan struct{} // signals that offered was set
 	positions  bool          // the peer reads positions; see [frame.PositionVersion]
 
-	// renew takes the number of bytes received, and returns a new connection and the number of bytes that the peer
-	// has received. If it is nil, the stream cannot resume. The reader calls it. Both renew and session are set
-	// before the writer starts.
-	renew   func(received uint64) (net.Conn, uint64, error)
+	// The first read after an answer to the source waits for a round trip, which may exceed silence. At the target, greeting is
+	// the limit for that read, and greeted is set until it has returned. Only the reader uses them.
+	greeting time.Duration
+	greeted  bool
+
+	// If renew is nil, the stream cannot resume. The reader calls it. Both renew and session are set before the writer starts.
+	renew   renewal
 	renewed func() // wakes the writer to retransmit the lost bytes
 	session segue.SessionID
 
 	received atomic.Uint64 // bytes, over all connections
 
-	mu         sync.Mutex // guards the fields below
-	changed    sync.Cond  // uses mu; signals a change of conn or err
-	conn       net.Conn   // nil while it is broken
-	retired    bool       // conn is being replaced: it is still read, but no longer written
-	broken     error      // why the last connection broke
-	err        error      // why the stream has ended for good
-	sent       retransmit.Buffer
-	next       uint64       // position of the first byte not yet written to conn
-	emptyConns int          // consecutive connections that broke without carrying data
-	mark       uint64       // total bytes received by both ends when conn began
-	readerDone bool         // the reader has exited, so a broken connection is not replaced
-	offered    *resumeOffer // at the target: a new connection from the source that waits to replace conn
+	mu           sync.Mutex // guards the fields below
+	changed      sync.Cond  // uses mu; signals a change of conn or err
+	conn         net.Conn   // nil while it is broken
+	retired      bool       // conn is being replaced: it is still read, but no longer written
+	broken       error      // why the last connection broke
+	err          error      // why the stream has ended for good
+	sent         retransmit.Buffer
+	next         uint64       // position of the first byte not yet written to conn
+	pings        uint64       // acknowledgments that the peer has sent
+	emptyConns   int          // consecutive connections that broke without carrying data
+	mark         uint64       // total bytes received by both ends when conn began
+	acknowledged uint64       // bytes that the peer's last ping reported
+	readerDone   bool         // the reader has exited, so a broken connection is not replaced
+	offered      *resumeOffer // at the target: a new connection from the source that waits to replace conn
 }
 
 func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
@@ -128,8 +133,42 @@ func (l *resumableConn) confirmed(position uint64) error {
 	}
 
 	l.sent.Discard(position)
+	l.acknowledged = position
+	l.pings++
 
 	return nil
+}
+
+// A receipt says how much of a stream has arrived at the peer.
+type receipt struct {
+	written, acknowledged uint64 // bytes
+	pings                 uint64
+}
+
+func (l *resumableConn) receipt() receipt {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return receipt{written: l.sent.End, acknowledged: l.acknowledged, pings: l.pings}
+}
+
+// lastBreak returns why the last connection broke.
+func (l *resumableConn) lastBreak() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.broken
+}
+
+// reroute replaces the connection. The new one leads through a relay if the direct route is slow.
+func (l *resumableConn) reroute() {
+	l.mu.Lock()
+	conn := l.conn
+	l.mu.Unlock()
+
+	if conn != nil {
+		l.retire(conn, protocol.ErrSilent)
+	}
 }
 
 // ping returns a keepalive frame. On a resumable stream, it also acknowledges the received bytes.
@@ -161,6 +200,11 @@ func (l *resumableConn) Read(b []byte) (int, error) {
 		if now := time.Now(); conn != nil && !l.retired && now.Sub(l.heard) > l.silence/8 {
 			l.heard = now
 			_ = conn.SetReadDeadline(now.Add(l.silence))
+
+			if l.greeted {
+				l.heard = time.Time{}
+				_ = conn.SetReadDeadline(now.Add(max(l.silence, l.greeting)))
+			}
 		}
 
 		l.mu.Unlock()
@@ -179,6 +223,7 @@ func (l *resumableConn) Read(b []byte) (int, error) {
 		n, err := conn.Read(b)
 		if n > 0 || err == nil {
 			l.received.Add(uint64(n))
+			l.greeted = false
 
 			return n, nil // if err is set, the next conn.Read returns it again
 		}
@@ -336,7 +381,7 @@ func (l *resumableConn) resume() error {
 	if err == nil {
 		l.conn = conn
 		l.next = position
-		l.heard = time.Time{}
+		l.heard, l.greeted = time.Time{}, true
 		l.sent.Discard(position)
 	} else if l.err == nil {
 		l.err = fmt.Errorf("%w: %w; failed to reconnect: %w", errBroken, l.broken, err)

@@ -156,13 +156,8 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 		l.source.blockStep(e.Frame, time.Now())
 	}
 
-	if r := s.replica; protocol.NeedsConfirm(r, e.Frame.Kind) {
-		mirror := r.View().Mirror
-		if protocol.Pairing(r) && e.Session == r.Session().ID {
-			mirror = r.Session().To
-		}
-
-		l.expectConfirm(s.shard, frame.Size(e.Frame), &d.cfg, func() { d.mirrorLost(mirror) })
+	if protocol.NeedsConfirm(s.replica, e.Frame.Kind) {
+		l.expectConfirm(s.shard, frame.Size(e.Frame))
 	}
 
 	l.send(e.Frame)

@@ -109,7 +109,7 @@ type Driver struct {
 	applied  uint64
 	advanced chan struct{} // closed when applied grows
 	sessions map[segue.NodeID]*session
-	served   map[*stream]served // incoming streams, and the outgoing streams of pairings
+	served   map[*stream]bool // incoming streams, and the outgoing streams of pairings
 	lastID   segue.SessionID
 	running  context.Context
 	early    []func(context.Context) // spawned before Run
@@ -174,7 +174,7 @@ func NewDriver(cfg Config) (*Driver, error) {
 	cfg = cfg.withDefaults()
 	d := &Driver{
 		cfg: cfg, wake: make(chan struct{}, 1), effects: sync.Pool{New: func() any { return new(Effects) }},
-		advanced: make(chan struct{}), sessions: map[segue.NodeID]*session{}, served: map[*stream]served{},
+		advanced: make(chan struct{}), sessions: map[segue.NodeID]*session{}, served: map[*stream]bool{},
 	}
 
 	for i := range segue.ShardID(cfg.Shards + MaxQuarantined) {

@@ -144,6 +144,7 @@ func (d *Driver) abort(shard segue.ShardID, e Effect) {
 	// yet, Divide tries to raise the level before the whole shard is held.
 	v := protocol.BorrowView(d.slots[shard].replica)
 	undivided := e.Process.Kind != "" && !v.Divisible && v.Process.Kind == ""
+	mirrored := v.MirrorSession != 0
 
 	d.spawn(func(ctx context.Context) {
 		if e.Hold {
@@ -164,6 +165,10 @@ func (d *Driver) abort(shard segue.ShardID, e Effect) {
 		d.retryProposal(ctx, func(ctx context.Context) error {
 			if !d.aborting(shard, e.Session) {
 				return nil
+			}
+
+			if mirrored && d.cfg.Yielding() { // the abort would end the mirror
+				return errYielding
 			}
 
 			return d.cfg.Arbiter.Abort(ctx, e.Session, []segue.ShardID{shard}, e.Detail)

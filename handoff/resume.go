@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -34,17 +35,33 @@ func speaks(conn net.Conn, version uint32) bool {
 	return ok && c.Version() >= version
 }
 
-// resumable lets a stream survive a broken connection; renew supplies the replacement.
-func (s *stream) resumable(l *resumableConn, id segue.SessionID, renew func(received uint64) (net.Conn, uint64, error)) {
-	l.session, l.renew = id, renew
+// A renewal replaces the broken connection of a stream. It takes the number of bytes received, and returns a new connection and
+// the number of bytes that the peer has received.
+type renewal func(received uint64) (net.Conn, uint64, error)
+
+// resumable lets a stream survive a broken connection.
+func (s *stream) resumable(l *resumableConn, renew renewal) {
+	l.session = s.far.session
 	l.renewed = func() { s.sendRaw(l.ping()) }
+	l.renew = func(received uint64) (net.Conn, uint64, error) {
+		s.far.interrupted(l.lastBreak())
+
+		conn, position, err := renew(received)
+		if err == nil {
+			s.far.interrupted(nil)
+		}
+
+		return conn, position, err
+	}
+
+	s.line.Store(l)
 }
 
 // redial reconnects the source's stream. It fails at once if the target has abandoned the stream or refuses the
 // connection.
 func (x *session) redial(ctx context.Context, received uint64) (net.Conn, uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.d.cfg.Resume)
-	defer cancel()
+	ctx, stop := x.stream.far.whileAwaited(ctx, x.d.cfg.Resume, context.DeadlineExceeded)
+	defer stop()
 
 	for {
 		conn, position, err := x.dialAgain(ctx, received)
@@ -65,15 +82,20 @@ func (x *session) redial(ctx context.Context, received uint64) (net.Conn, uint64
 }
 
 func (x *session) dialAgain(ctx context.Context, received uint64) (net.Conn, uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.d.cfg.OpenTimeout)
+	defer cancel()
+
 	conn, err := x.d.cfg.Dial(ctx, x.to.Node)
 	if err != nil {
 		return nil, 0, fmt.Errorf("dial: %w", err)
 	}
 
-	deadline, _ := ctx.Deadline()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 
-	answer, err := introduce(conn, frame.ResumeBody{Session: x.id, Received: received}, deadline)
-	if err == nil && answer.Refused != "" {
+	answer, err := introduce(conn, frame.ResumeBody{Session: x.id, Received: received})
+	if !stop() {
+		err = context.Cause(ctx)
+	} else if err == nil && answer.Refused != "" {
 		err = fmt.Errorf("%w: %s", errRefused, answer.Refused)
 	}
 
@@ -88,11 +110,7 @@ func (x *session) dialAgain(ctx context.Context, received uint64) (net.Conn, uin
 
 // introduce tells the target which stream a new connection continues, and returns the answer. It does not read
 // past the answer, because the following bytes belong to the stream.
-func introduce(conn net.Conn, b frame.ResumeBody, deadline time.Time) (frame.ResumeBody, error) {
-	if err := conn.SetDeadline(deadline); err != nil {
-		return frame.ResumeBody{}, fmt.Errorf("set deadline: %w", err)
-	}
-
+func introduce(conn net.Conn, b frame.ResumeBody) (frame.ResumeBody, error) {
 	if err := writeResume(b, conn); err != nil {
 		return frame.ResumeBody{}, err
 	}
@@ -186,9 +204,9 @@ func (d *Driver) connOf(peer segue.NodeID, id segue.SessionID) *resumableConn {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	for _, s := range d.served {
-		if s.line != nil && s.peer.Node == peer && s.session == id {
-			return s.line
+	for st := range d.served {
+		if st.source == nil && st.far.peer.Node == peer && st.far.session == id {
+			return st.line.Load()
 		}
 	}
 
@@ -226,11 +244,11 @@ func (l *resumableConn) take(o *resumeOffer) bool {
 	return true
 }
 
-// await waits at the target for the source to reconnect. It allows twice [Config].Resume, because the source may
+// await waits at the target for the source to reconnect. It allows at least twice [Config].Resume, because the source may
 // notice the break later.
-func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from segue.NodeID, received uint64) (net.Conn, uint64, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*d.cfg.Resume, errDeserted)
-	defer cancel()
+func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, received uint64) (net.Conn, uint64, error) {
+	ctx, stop := st.far.whileAwaited(ctx, 2*d.cfg.Resume, errDeserted)
+	defer stop()
 
 	var asks sync.WaitGroup
 	defer asks.Wait()
@@ -238,11 +256,10 @@ func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from s
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 
-	// The source is a mirror for which this node's writes wait. Dial it, and stop waiting at once if its port is
-	// closed.
-	if st.awaitsConfirm() {
+	// Writes or a takeover wait for the source. Dial it, and stop waiting at once if its port is closed.
+	if st.awaitsConfirm() || st.far.stake() != protocol.NoStake {
 		asks.Go(func() {
-			conn, err := d.cfg.Dial(ctx, from)
+			conn, err := d.cfg.Dial(ctx, st.far.peer.Node)
 			if err == nil {
 				_ = conn.Close()
 			} else if errors.Is(err, syscall.ECONNREFUSED) {

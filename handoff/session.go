@@ -82,7 +82,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 	}
 	x.pace.fire = x.fired
 	x.pace.overlap = d.cfg.Storage != nil
-	x.stream = newStream(x)
+	x.stream = newStream(x, farEnd{d: d, peer: w.to, session: id})
 	about := x.about()
 
 	var epochs []ShardEpoch
@@ -115,12 +115,13 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 	}
 
 	x.pace.hurry = x.unpaced
+	x.stream.far.shards = x.shards
 
 	d.mu.Lock()
 	d.sessions[w.to.Node] = x
 
 	if w.pair {
-		d.served[x.stream] = served{peer: w.to, session: id, shards: x.shards}
+		d.served[x.stream] = true
 		x.stream.drained = func() { d.drained(x.shards) }
 	}
 	d.mu.Unlock()
@@ -377,7 +378,7 @@ func (x *session) carry(ctx context.Context, l *resumableConn) {
 	x.supports.digest = speaks(l.conn, record.DigestVersion)
 
 	if speaks(l.conn, resumeVersion) {
-		x.stream.resumable(l, x.id, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
+		x.stream.resumable(l, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
 	}
 
 	var writer sync.WaitGroup

@@ -31,14 +31,18 @@ var (
 // stream is one side of the FIFO stream of a session. Frames may be queued
 // before it is connected.
 type stream struct {
-	source *session      // at the source; nil at the target
-	ready  chan struct{} // wakes the writer when a frame is queued or the stream has ended
+	source *session // at the source; nil at the target
+	far    farEnd
+	line   atomic.Pointer[resumableConn] // nil unless the stream is connected and can resume
+	ready  chan struct{}                 // wakes the writer when a frame is queued or the stream has ended
 	// drained is called by the writer when the stream is not full any more, if set.
 	drained func()
 	// forwarded counts the bytes of unanswered forwarded requests, at the source.
 	forwarded atomic.Int64
 	// compares is set once the peer is known to speak [frame.CompareVersion].
 	compares atomic.Bool
+	// written counts the frames that the connection has taken.
+	written atomic.Uint64
 
 	mu       sync.Mutex // guards the fields below
 	queue    []*Frame
@@ -48,13 +52,14 @@ type stream struct {
 	wasFull  bool   // the stream was full and has not drained since
 	err      error  // why the stream ended
 
-	mirror  bool             // the other end mirrors what this node owns
-	owed    []pendingConfirm // unconfirmed frames, oldest first
-	watched bool             // a timer is set to check owed for an overdue confirmation
+	pushed uint64 // frames that were ever queued
+	taken  uint64 // those that have left the queue; the writer may read it without the lock
+
+	confirms confirmWatch
 }
 
-func newStream(source *session) *stream {
-	return &stream{source: source, ready: make(chan struct{}, 1)}
+func newStream(source *session, far farEnd) *stream {
+	return &stream{source: source, far: far, ready: make(chan struct{}, 1)}
 }
 
 // send queues a frame, which belongs to the stream from then on. It never blocks; on
@@ -68,6 +73,7 @@ func (s *stream) send(f *Frame) {
 	}
 
 	s.queue = append(s.queue, f)
+	s.pushed++
 	s.queued += frameBacklog(f)
 	s.overhead += frameOverhead(f)
 
@@ -175,6 +181,8 @@ func (s *stream) take(spare []*Frame) (raw []byte, frames []*Frame, drained bool
 		s.notify()
 	}
 
+	s.taken = s.pushed - uint64(len(s.queue))
+
 	drained = s.wasFull && s.queued < maxPending/2
 	s.wasFull = s.wasFull && !drained
 
@@ -232,6 +240,8 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 
 			return
 		}
+
+		s.written.Store(s.taken)
 
 		idle = false
 		spare = recycle(list)

@@ -8,6 +8,7 @@ const (
 	Rejected       Code = "rejected"        // the rollout that its release's nodes started themselves has failed
 	LowOnMemory    Code = "low_on_memory"   // it is near its memory limit
 	StorageFailing Code = "storage_failing" // its store refuses writes or holds damaged records
+	Sick           Code = "sick"            // its links or its store are much slower than those of the others
 	NotDurable     Code = "not_durable"     // it stores nothing, unlike other nodes of its release
 )
 
@@ -28,6 +29,10 @@ func restrictions(m *Member, add func(c Code, format string, args ...any)) {
 
 	if m.Profile.StorageFault != "" {
 		add(StorageFailing, "%s", m.Profile.StorageFault)
+	}
+
+	if m.Profile.Sick != "" && m.Profile.StorageFault == "" {
+		add(Sick, "it leaves its shards and mirrors to other nodes until it recovers: %s", m.Profile.Sick)
 	}
 
 	if m.Profile.LowMemory {

@@ -39,6 +39,10 @@ type Profile struct {
 	// Unverified is set until the node has reached its store and found it to be the cluster's, and while it reads
 	// a checkpoint.
 	Unverified bool `msgpack:"sv,omitempty"`
+	// Sick says why the node's links or store are much worse than those of the others. It then gives its shards to their mirrors.
+	Sick string `msgpack:"sk,omitempty"`
+	// Avoids is a node that this one has just dropped as a mirror.
+	Avoids segue.NodeID `msgpack:"av,omitempty"`
 	// Restoring is set while the node has a checkpoint that it could restore again after a crash.
 	Restoring bool `msgpack:"rs,omitempty"`
 
@@ -70,9 +74,11 @@ func (p Profile) Restricted() bool { return p.Unproven() || p.Declines() }
 // Unproven reports whether the node's release is unchecked or incompatible.
 func (p Profile) Unproven() bool { return p.Unchecked || p.Incompatible != "" }
 
-// Declines reports whether the node declines more state: it is low on memory, or its store is faulty or
+// Declines reports whether the node declines more state: it is sick or low on memory, or its store is faulty or
 // unverified.
-func (p Profile) Declines() bool { return p.LowMemory || p.StorageFault != "" || p.Unverified }
+func (p Profile) Declines() bool {
+	return p.LowMemory || p.StorageFault != "" || p.Unverified || p.Sick != ""
+}
 
 // WithProfiles returns a read-only view of t that carries the given profiles.
 func (t *Table) WithProfiles(profiles map[segue.NodeID]Profile) *Table {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
@@ -139,7 +138,7 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 	}
 
 	r.linked = false
-	r.silent = errors.Is(why, ErrSilent) || errors.Is(why, syscall.ETIMEDOUT) || errors.Is(why, ErrLeft)
+	r.silent = silence(why)
 	r.Retreat(s, "the stream was lost", false, out)
 	r.claim(out)
 

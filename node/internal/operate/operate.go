@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/operate/shutdown"
 	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/operate/unblock"
+	"github.com/segue-cluster/segue/node/internal/operate/witness"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/statescan"
@@ -102,6 +104,7 @@ func New(cfg *Config, b Below) *Subsystem {
 	c.AddLoop(unblocker.Run)
 
 	s.API = newAPI(b, rewriter, unblocker, monitor, newSlowness(cfg, c))
+	s.Plane.Witness = newWitness(b, s.API.Slowness)
 	b.Release.Connect(s.API, unblocker.Explain, s.Health.FitForTrial)
 
 	api.OpLeave.HandleFrom(c.Mux, s.serveLeave)
@@ -263,6 +266,23 @@ func newSlowness(cfg *Config, c *core.Subsystem) *slowness.Monitor {
 	c.AddLoop(monitor.Run)
 
 	return monitor
+}
+
+func newWitness(b Below, slow *slowness.Monitor) *witness.Service {
+	c := b.Core
+
+	service := &witness.Service{
+		Cluster: c.Cluster, Peers: c.Peers, Log: c.Log, Trips: func() map[segue.NodeID]time.Duration { return slow.Report().Trips },
+	}
+
+	if w := b.Storage.Writer; w != nil && !w.Store.Shared() {
+		service.Store = func() (time.Duration, error) { return w.Lag(), cmp.Or(w.Fault(), w.Reserve.AdmitShard()) }
+	}
+
+	witness.OpTestify.Handle(c.Mux, service.Serve)
+	c.AddLoop(service.Run)
+
+	return service
 }
 
 func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, monitor *health.Monitor, slow *slowness.Monitor) *api.Backend {

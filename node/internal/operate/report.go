@@ -19,6 +19,7 @@ func (s *Subsystem) Profile() ownership.Profile {
 	c.Readiness.Describe(&p)
 	s.below.Release.Guard.Describe(&p)
 	stored.Describe(&p)
+	s.Plane.Witness.Describe(&p)
 
 	u := s.below.Process.Checker.Summary()
 	p.Unencodable, p.UnencodableExample = u.Count, u.Example

@@ -102,6 +102,6 @@ func receives(t *ownership.Table, release string) bool {
 	return len(placement.Eligible(t, func(m *ownership.Member) bool {
 		p := t.Profiles[m.Node] // it may be outdated, and show the node as it was while it joined
 
-		return m.Release == release && !m.Suspended && !p.LowMemory && p.StorageFault == ""
+		return m.Release == release && !m.Suspended && !p.LowMemory && p.StorageFault == "" && p.Sick == ""
 	})) > 0
 }

@@ -17,6 +17,8 @@ import (
 type Arbiter struct {
 	Cluster *cluster.Cluster
 	Log     *slog.Logger
+	// Dropping is called with the mirror that this node is about to end. It may be nil.
+	Dropping func(mirror segue.NodeID)
 }
 
 var _ handoff.Arbiter = (*Arbiter)(nil)
@@ -82,6 +84,12 @@ func (a *Arbiter) Abort(ctx context.Context, s segue.SessionID, shards []segue.S
 
 // OutOfSync implements [handoff.Arbiter].
 func (a *Arbiter) OutOfSync(ctx context.Context, s segue.SessionID, shards []segue.ShardID) error {
+	a.Cluster.Table(func(t *ownership.Table) {
+		if m := t.At(shards[0]).Mirror; m.Session == s && a.Dropping != nil {
+			a.Dropping(m.Node)
+		}
+	})
+
 	r, err := a.Cluster.Propose(ctx, ownership.OutOfSync{Session: s, Shards: shards})
 	if err != nil {
 		return err

@@ -47,6 +47,7 @@ const (
 	MethodStore                         // report whether it can use its store
 	MethodReading                       // record the sender's measurements, and list the slow parts of the cluster
 	MethodUse                           // report whether it has clients, and which handlers it has called
+	MethodTestify                       // try to reach a third node, and report its own health
 
 	MethodTwin // return its copy of a process whose record is damaged at the sender
 	endOfMethods

@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+const (
+	lapseMargin = 3 * time.Second  // how long a lapse outlasts the lease, for the takeover to reach the local log
+	lapsePause  = 10 * time.Second // after a lapse that did not end in a takeover
+)
+
+// A lapse is a time in which a sick node does not renew its lease, so that the leader suspends it and its mirrors take over. That
+// needs no cooperation from the node, whose links or disk may be too slow for a handoff, and works with a leader of any version.
+type lapse struct {
+	active atomic.Bool
+	began  time.Time // only the goroutine that renews the lease uses it
+}
+
+// Lapsing reports whether this node is letting its lease expire, so that its mirrors take over.
+func (c *Cluster) Lapsing() bool { return c.lapse.active.Load() }
+
+// lapses reports whether the next renewal is left out.
+func (c *Cluster) lapses(ctx context.Context) bool {
+	limit := c.cfg.Lease + lapseMargin
+
+	// A longer FailoverAfter would leave the shards unserved for that long, and a short FenceAfter would end the node.
+	wanted := c.cfg.FailoverAfter <= c.cfg.Lease && limit < c.cfg.FenceAfter && !c.withdrawn.Load() && c.mustYield()
+
+	switch since := time.Since(c.lapse.began); {
+	case !wanted, c.raft.IsLeader(): // a sick leader transfers its leadership first
+		c.lapse.active.Store(false)
+	case c.Lapsing():
+		c.lapse.active.Store(since < limit)
+	case since >= limit+lapsePause:
+		c.lapse.began = time.Now()
+		c.lapse.active.Store(true)
+		c.cfg.Logger.InfoContext(ctx, "letting the lease expire, so that the mirrors take over")
+	}
+
+	return c.Lapsing()
+}
+
+// mustYield reports whether this node is sick, and owns a shard that a mirror can take over.
+func (c *Cluster) mustYield() (must bool) {
+	if !c.profiles.sick.Load() {
+		return false
+	}
+
+	c.machine.View(func(t *ownership.Table) {
+		must = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+			return s.Owner == c.id && s.Mirror.Session != 0 && t.Serves(s.Mirror.Node, s.Mirror.Inc)
+		})
+	})
+
+	return must
+}

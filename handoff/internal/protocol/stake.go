@@ -1,0 +1,48 @@
+package protocol
+
+import (
+	"errors"
+	"syscall"
+
+	"github.com/segue-cluster/segue"
+)
+
+// A Stake says what a replica loses with the stream of a session.
+type Stake uint8
+
+// The stakes.
+const (
+	NoStake        Stake = iota // the shard keeps as many copies as it has
+	FollowersStake              // this node would cease to be the shard's second copy, or not become it
+	OwnersStake                 // this node would be left with the only copy
+)
+
+// StakeIn returns the stake of a replica in the stream of a session.
+func StakeIn(r *Replica, id segue.SessionID) Stake {
+	v, s := &r.view, &r.session
+
+	open := s.ID == id && (r.unlogged() || (v.Session.ID == id && r.role != Aborting))
+	mirrors := v.MirrorSession == id && !r.mirror.lost
+
+	switch {
+	case v.OwnerFenced, !mirrors && (!open || (!s.Pair && !s.Bake && v.MirrorSession == 0)):
+		return NoStake
+	case r.owner():
+		return OwnersStake
+	}
+
+	return FollowersStake
+}
+
+// Interrupted reports why the connection of a session's stream broke, or with nil that the stream has resumed. A takeover can
+// precede [Replica.Unlinked], and must know whether the peer may have crashed.
+func Interrupted(r *Replica, id segue.SessionID, why error) {
+	if id == r.session.ID && r.linked {
+		r.silent = silence(why)
+	}
+}
+
+// silence reports whether a stream's error is a timeout or an orderly close, which does not imply that the peer crashed.
+func silence(why error) bool {
+	return errors.Is(why, ErrSilent) || errors.Is(why, syscall.ETIMEDOUT) || errors.Is(why, ErrLeft)
+}

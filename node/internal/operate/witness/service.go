@@ -1,0 +1,223 @@
+package witness
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
+)
+
+const (
+	maxWitnesses = 3
+
+	examEvery   = 500 * time.Millisecond // between two examinations of this node, while there is a reason for them
+	examTimeout = 4 * time.Second
+
+	// A node is sick once sickExams consecutive examinations over at least sickFor have said so. It has recovered when none has for
+	// recoverFor, which is also how long an owner prefers other nodes to a mirror that it has dropped.
+	sickExams  = 2
+	sickFor    = 2 * time.Second
+	recoverFor = 10 * time.Second
+)
+
+var (
+	errSuspended = errors.New("it has lost its lease")
+	errUnheard   = errors.New("no third node can tell which side is at fault")
+	errConvicted = errors.New("another node does not reach it either")
+)
+
+// A Question asks a witness how it reaches a suspect, or with a zero Suspect only for an answer. It is part of the wire format.
+type Question struct {
+	Suspect segue.NodeID `msgpack:"n"`
+}
+
+// OpTestify is answered by [Service.Serve].
+const OpTestify = peer.Op[Question, Testimony](peer.MethodTestify)
+
+// A Service judges this node and its mirrors, and testifies for other nodes.
+type Service struct {
+	Cluster *cluster.Cluster
+	Peers   *peer.Client
+	Store   func() (lag time.Duration, fault error) // of the embedded store; nil without one
+	Trips   func() map[segue.NodeID]time.Duration   // the latest round trips to other nodes
+	Log     *slog.Logger
+
+	suspected atomic.Bool // a mirror was late since the last examination
+	sickness  atomic.Pointer[string]
+	dropped   atomic.Pointer[droppedMirror]
+}
+
+type droppedMirror struct {
+	node segue.NodeID
+	at   time.Time
+}
+
+// Describe adds the verdicts to this node's profile.
+func (s *Service) Describe(p *ownership.Profile) {
+	if why := s.sickness.Load(); why != nil {
+		p.Sick = *why
+	}
+
+	if d := s.dropped.Load(); d != nil && time.Since(d.at) < recoverFor {
+		p.Avoids = d.node
+	}
+}
+
+// Dropping records that this node ends its mirrors on another.
+func (s *Service) Dropping(mirror segue.NodeID) { s.dropped.Store(&droppedMirror{mirror, time.Now()}) }
+
+// Serve tries to reach the suspect.
+func (s *Service) Serve(ctx context.Context, q *Question) (*Testimony, error) {
+	t := &Testimony{Own: s.condition()}
+
+	if !q.Suspect.IsZero() {
+		h := s.hear(ctx, q.Suspect, segue.NodeID{}, slowTrip)
+		t.Took, t.Reached = h.trip, h.answered
+	}
+
+	return t, nil
+}
+
+// Blame implements [handoff.Config].Blame.
+func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
+	s.suspected.Store(true)
+
+	var serves bool
+
+	s.Cluster.Table(func(t *ownership.Table) { serves = t.Serves(mirror.Node, mirror.Inc) })
+
+	witnesses := s.witnesses(mirror.Node)
+
+	switch {
+	case !serves:
+		return errSuspended
+	case len(witnesses) == 0:
+		return errUnheard
+	}
+
+	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, _ int, w segue.NodeID) (hearing, error) {
+		return s.hear(ctx, w, mirror.Node, 2*slowTrip), nil
+	})
+
+	if slices.ContainsFunc(hearings, hearing.convicts) {
+		return errConvicted
+	}
+
+	return nil
+}
+
+// Run examines this node whenever it may be sick, until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	var (
+		exams       int // consecutive ones that found this node sick
+		first, last time.Time
+	)
+
+	for clock.Pause(ctx, examEvery) {
+		began, why := time.Now(), ""
+		if s.mayBeSick() || exams > 0 || s.sickness.Load() != nil {
+			why = s.examine(ctx)
+		}
+
+		if why == "" {
+			exams = 0
+
+			if time.Since(last) >= recoverFor && s.sickness.Swap(nil) != nil {
+				s.Log.InfoContext(ctx, "this node has recovered, and accepts shards again")
+			}
+
+			continue
+		}
+
+		if exams++; exams == 1 {
+			first = began
+		}
+
+		last = time.Now()
+
+		if exams >= sickExams && last.Sub(first) >= sickFor && s.sickness.Swap(&why) == nil {
+			s.Log.WarnContext(ctx, "this node is sick; its mirrors will take over", "because", why)
+		}
+	}
+}
+
+func (s *Service) mayBeSick() bool {
+	own := s.condition()
+	slow := slices.ContainsFunc(slices.Collect(maps.Values(s.Trips())), func(trip time.Duration) bool { return trip >= sickTrip })
+
+	return s.suspected.Swap(false) || slow || own.StoreFault != "" || own.StoreLag >= sickLag
+}
+
+// examine asks each witness about the next, and returns why this node is sick, or "".
+func (s *Service) examine(ctx context.Context) string {
+	witnesses := s.witnesses(segue.NodeID{})
+	if len(witnesses) < 2 {
+		return ""
+	}
+
+	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, w segue.NodeID) (hearing, error) {
+		return s.hear(ctx, w, witnesses[(i+1)%len(witnesses)], examTimeout), nil
+	})
+
+	return diagnose(s.condition(), hearings)
+}
+
+// witnesses returns some of the other members that serve. Those that stay come first.
+func (s *Service) witnesses(except segue.NodeID) []segue.NodeID {
+	var staying, leaving []segue.NodeID
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		for id, m := range t.Members {
+			switch {
+			case id == except || id == s.Cluster.ID() || !t.Serves(id, m.Inc):
+			case m.Draining:
+				leaving = append(leaving, id)
+			default:
+				staying = append(staying, id)
+			}
+		}
+	})
+
+	all := slices.Concat(staying, leaving)
+
+	return all[:min(len(all), maxWitnesses)]
+}
+
+// hear asks a witness about a suspect.
+func (s *Service) hear(ctx context.Context, witness, suspect segue.NodeID, limit time.Duration) hearing {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	began := time.Now()
+	t, err := OpTestify.Ask(ctx, s.Peers, witness, &Question{Suspect: suspect})
+
+	h := hearing{trip: time.Since(began), answered: err == nil || errors.Is(err, segue.ErrUnsupported), testimony: t}
+	if t != nil {
+		h.trip -= t.Took
+	}
+
+	return h
+}
+
+func (s *Service) condition() Condition {
+	c := Condition{Sick: s.sickness.Load() != nil}
+
+	if s.Store != nil {
+		var fault error
+		if c.StoreLag, fault = s.Store(); fault != nil {
+			c.StoreFault = fault.Error()
+		}
+	}
+
+	return c
+}

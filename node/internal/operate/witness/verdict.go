@@ -1,0 +1,71 @@
+package witness
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	slowTrip = 500 * time.Millisecond // a round trip that incriminates one of its ends
+	sickTrip = 800 * time.Millisecond // a node's own round trips, with which its confirmations are about to time out
+	sickLag  = 3 * time.Second        // the age of a store's oldest unsynced write
+
+	// contrast is how many times faster the others must be. Without that difference the whole cluster is slow, and a failover
+	// would only add to its work.
+	contrast = 4
+)
+
+// A Condition is what a node knows of its own health. It is part of the wire format.
+type Condition struct {
+	StoreFault string        `msgpack:"f,omitempty"` // why its embedded store takes no writes
+	StoreLag   time.Duration `msgpack:"l,omitempty"`
+	Sick       bool          `msgpack:"s,omitempty"`
+}
+
+// A Testimony is the answer of a witness. It is part of the wire format.
+type Testimony struct {
+	Own Condition `msgpack:"o"`
+	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether it got an answer.
+	Took    time.Duration `msgpack:"t,omitempty"`
+	Reached bool          `msgpack:"r,omitempty"`
+}
+
+// A hearing is the outcome of one question to a witness.
+type hearing struct {
+	trip      time.Duration // between this node and the witness, without the witness's own wait; only a lower bound without an answer
+	answered  bool
+	testimony *Testimony // nil without an answer, and from Segue 0.6.0 and earlier
+}
+
+// convicts reports whether a hearing shows that the suspect is at fault: this node reaches the witness quickly, and the witness
+// does not reach the suspect. A witness that is too old to ask counts against the suspect, as any timeout did in its version.
+func (h hearing) convicts() bool {
+	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached)
+}
+
+// diagnose returns why this node is the sick one, or "". Each hearing is of another witness, about a further one.
+func diagnose(own Condition, hearings []hearing) string {
+	healthy := func(h hearing) bool {
+		t := h.testimony
+
+		return t != nil && t.Reached && t.Took*contrast <= sickTrip && !t.Own.Sick && t.Own.StoreFault == ""
+	}
+	most := func(match func(hearing) bool) bool {
+		others := slices.DeleteFunc(slices.Clone(hearings), match)
+
+		return 2*len(others) < len(hearings)
+	}
+
+	switch {
+	case own.StoreFault != "" && most(healthy):
+		return own.StoreFault
+	case own.StoreLag >= sickLag && most(func(h hearing) bool { return healthy(h) && h.testimony.Own.StoreLag*contrast <= sickLag }):
+		return fmt.Sprintf("its store has not synced a write for %v, while those of other nodes keep up", sickLag)
+	case slices.ContainsFunc(hearings, func(h hearing) bool { return h.trip < sickTrip }):
+	case slices.ContainsFunc(hearings, healthy):
+		return fmt.Sprintf("its round trips to other nodes take over %v, while those reach each other quickly", sickTrip)
+	}
+
+	return ""
+}
