@@ -73,6 +73,10 @@ type Config struct {
 	// block, and may be nil.
 	Yielding func() bool
 
+	// HasRoom lets a mirror that has ended keep its copy until the shard has another, for as long as it returns true. It must not
+	// block. If it is nil, the copy is dropped at once.
+	HasRoom func() bool
+
 	// Packer lets idle processes travel in blocks. Nil: each moves singly.
 	Packer Packer
 

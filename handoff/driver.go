@@ -126,6 +126,8 @@ type slot struct {
 	forwards atomic.Bool
 	// wants caches whether the replica needs a session, for the planner.
 	wants atomic.Bool
+	// behind caches whether the replica keeps the copy of an ended mirror.
+	behind atomic.Bool
 
 	mu         sync.Mutex // home.mu guards the fields below
 	replica    *Replica
@@ -138,6 +140,7 @@ type slot struct {
 	standbys   backoff         // for sessions that replace the shard's mirror
 	unreadable string          // why the shard cannot be loaded
 	reporting  *Replica        // the replica whose losses are being recorded, or nil
+	opening    segue.SessionID // the last pairing that this node, as its standby, proposed to open
 	ending     segue.SessionID // the session that created the last mirror that outOfSync proposed to end
 }
 
@@ -200,6 +203,11 @@ func (d *Driver) newReplica(shard segue.ShardID) *Replica {
 		Surrender: d.cfg.Surrender,
 	})
 	protocol.ConfirmLosses(r)
+
+	if d.cfg.HasRoom != nil {
+		protocol.KeepBehind(r)
+	}
+
 	protocol.OnMismatch(r, func(difference string) { d.mismatched(shard, difference) })
 
 	return r
@@ -304,6 +312,14 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 	to, _ := protocol.Destination(s.replica)
 	s.wants.Store(to != (Peer{}))
 	s.forwards.Store(protocol.Forwards(s.replica))
+
+	if is := protocol.IsBehind(s.replica); is != s.behind.Load() {
+		s.behind.Store(is)
+	}
+
+	if protocol.OpensForOwner(s.replica) {
+		d.openForOwner(s)
+	}
 
 	if before != after && (before == Forwarding || before == Mirroring) {
 		for _, l := range s.links {

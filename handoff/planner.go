@@ -38,6 +38,7 @@ func (d *Driver) plan(ctx context.Context) {
 		case <-d.wake:
 			d.openSessions()
 		case <-tick.C:
+			d.shedBehind()
 			d.openSessions()
 		}
 	}

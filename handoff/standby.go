@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // A Switcher records the replacement of mirrors in the Raft log. Like those of an [Arbiter], its methods block
@@ -151,6 +152,37 @@ func (d *Driver) logStandby(s *slot, id segue.SessionID) {
 	if first {
 		d.spawn(x.switchAll)
 	}
+}
+
+// openForOwner proposes the Open of a standby's pairing for as long as [protocol.OpensForOwner] holds. The caller holds the shard's lock.
+func (d *Driver) openForOwner(s *slot) {
+	session, at := s.replica.Session(), ShardEpoch{Shard: s.shard, Epoch: protocol.ReplacementEpoch(s.replica)}
+	if s.opening == session.ID {
+		return
+	}
+
+	s.opening = session.ID
+
+	due := func() bool {
+		defer s.lock().Unlock()
+
+		is := s.replica.Session().ID == session.ID && protocol.OpensForOwner(s.replica)
+		if !is && s.opening == session.ID {
+			s.opening = 0
+		}
+
+		return is
+	}
+
+	d.spawn(func(ctx context.Context) {
+		for due() {
+			_, _ = d.cfg.Arbiter.Open(ctx, session, []ShardEpoch{at}) // the local log shows the outcome
+
+			if !clock.Pause(ctx, proposeRetry) {
+				return
+			}
+		}
+	})
 }
 
 // switchAll proposes the queued switches in batches until none is left.

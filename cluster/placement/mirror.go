@@ -14,7 +14,7 @@ import (
 // whether a shard needs a mirror, and whether that is known. Moving shards are skipped.
 //
 // A mirror preferably runs the owner's release, then is in another failure domain, then has a low load; during a
-// rollout the failure domain comes first. A mirror in sync is replaced if its node drains or a better failure
+// rollout the failure domain comes first. A mirror in sync is replaced if its node drains or is sick, or a better failure
 // domain becomes available. After a rollout and its [ExtendedTrial] it is also replaced if it runs another release
 // than the owner, because a failover would return the shard to that release. The old mirror stays until the owner has
 // synchronized the replacement, except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
@@ -121,7 +121,7 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 
 	active := inTransition(t)
 	current, release := t.Members[s.Mirror.Node], t.Members[s.Owner].Release
-	usable := s.Mirror.Session != 0 && receives(&current) && !current.Suspended
+	usable := s.Mirror.Session != 0 && receives(&current) && !current.Suspended && t.Profiles[current.Node].Sick == ""
 
 	if former := bakeMirrorRelease(t, s); former != "" {
 		release = former // a rollback, or a crash of the new release, needs the mirror on the old one
@@ -144,6 +144,11 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() })
 	if !active {
 		others = prefer(others, ofRelease)
+	}
+
+	// A node that was just dropped may be sick without knowing it yet, and would replace the copy that it keeps.
+	if s.Mirror.Session == 0 {
+		others = prefer(others, func(id segue.NodeID) bool { return id != t.Profiles[s.Owner].Avoids })
 	}
 
 	improves := func(id segue.NodeID) bool {

@@ -155,3 +155,16 @@ func (d *decider) mayBeAdopted(o *orphan) bool {
 
 	return !o.known.ProfileFresh || d.t.Profiles[m.Node].MayAdopt
 }
+
+// behind returns the node with the latest copy of a shard that it kept when it ceased to be the mirror, if one can take the shard.
+func (d *decider) behind(o *orphan) (keeper segue.NodeID, kept coverage.Standing, found bool) {
+	for _, id := range sorted(d.t.Members) {
+		m, known := d.t.Members[id], d.ev.Members[id]
+
+		if s := known.Offer.Standings[o.id]; s.Behind && d.t.Serves(id, m.Inc) && !m.Draining && (!found || s.Better(kept)) {
+			keeper, kept, found = id, s, true
+		}
+	}
+
+	return keeper, kept, found
+}

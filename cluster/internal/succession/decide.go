@@ -254,7 +254,7 @@ func newerRelease(ro *ownership.Rollout) string {
 	return ro.To
 }
 
-// lose restarts a shard empty, and records the loss.
+// lose records a loss, and restarts a shard from the latest copy that is behind, or else empty.
 func (d *decider) lose(o *orphan) {
 	lost := o.known.Processes
 
@@ -266,7 +266,10 @@ func (d *decider) lose(o *orphan) {
 		lost = max(lost, 1)
 	}
 
-	if to, ok := placement.Successor(d.candidates(o, placement.Any), o.id, d.load); ok {
+	// The copy may lack processes although it has as many. A count above zero makes the shard refuse absent keys.
+	if keeper, kept, ok := d.behind(o); ok && lost > 0 {
+		d.give(o, keeper, max(lost, kept.Processes+1)-kept.Processes)
+	} else if to, ok := placement.Successor(d.candidates(o, placement.Any), o.id, d.load); ok {
 		d.give(o, to, lost)
 	}
 }

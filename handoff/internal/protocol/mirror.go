@@ -104,6 +104,8 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 	switch {
 	case r.unlogged():
 		r.appliedAsStandby(at, out)
+	case r.owner() && r.behind:
+		r.resumeBehind(at, out)
 	case r.owner(): // the owner died
 		r.promote(at, out)
 	case r.view.MirrorSession == r.session.ID:
@@ -111,6 +113,8 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 		r.completeAsCopy()
 	case r.view.Session.ID == r.session.ID: // the pairing is still open
 		r.claim(out)
+	case r.staysBehind():
+		r.fallBehind(out)
 	default:
 		r.forget(out) // the log has removed this mirror, or aborted its pairing
 	}

@@ -215,6 +215,15 @@ func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 // MayAdopt reports whether this node has a complete copy that its log does not show.
 func MayAdopt(r *Replica) bool { return r.role == Mirroring && r.replacement.phase >= phaseSealed }
 
+// OpensForOwner reports whether a standby should propose the Open of its pairing, because the owner has ended the old mirror and is
+// suspended. The shard would otherwise wait for the owner's fence. If the log refuses an Open of the owner first, the standby drops
+// its copy at the entry that caused the refusal, and so never commits a stale one.
+func OpensForOwner(r *Replica) bool {
+	v := &r.view
+
+	return MayAdopt(r) && r.replacement.commits && v.MirrorSession == 0 && v.OwnerSuspended && r.replacement.phase == phaseSealed
+}
+
 // StandDown drops the copy of a standby, unless its adoption may still be logged.
 func StandDown(r *Replica, out *Effects) {
 	if r.role == Mirroring && r.unlogged() && r.replacement.phase != phaseProposed {

@@ -137,6 +137,8 @@ type Replica struct {
 
 	compared comparisons
 
+	keepsBehind, behind bool // see behind.go
+
 	confirmsLosses bool    // see [ConfirmLosses]
 	lostEarlier    bool    // see [Replica.cameWithLoss]
 	inUse          bool    // owner: the cluster knows that the shard has processes
@@ -207,7 +209,7 @@ func (r *Replica) become(q Role) {
 	}
 
 	r.admission.shut = r.admission.shut || (q == Owner && !r.role.source())
-	r.role = q
+	r.role, r.behind = q, false
 	r.passive.heldUntil = 0
 	r.passive.fetch, r.passive.bytes = 0, 0
 }

@@ -139,6 +139,10 @@ func (r *Replica) helloFromSource(f *frame.Frame, out *Effects) {
 
 	r.stopLateForwarding(out) // the shard is returning to this node
 
+	if r.behind { // the new copy takes its place
+		r.forget(out)
+	}
+
 	if r.role != Idle && r.role != Mirroring {
 		return
 	}

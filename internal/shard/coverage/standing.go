@@ -13,6 +13,10 @@ type Standing struct {
 
 	// Lacking is set in addition if the copy is known to lack some, as a disk does that was restored from a snapshot.
 	Lacking bool `msgpack:"l,omitempty"`
+
+	// Behind is set for a copy in the memory of a running node that has ceased to be the mirror. It has that many Processes.
+	Behind    bool   `msgpack:"b,omitempty"`
+	Processes uint64 `msgpack:"n,omitempty"`
 }
 
 // Better reports whether the copy s must be preferred to t.

@@ -36,6 +36,7 @@ type ShardState struct {
 	// Divisible means that a process that cannot move may be quarantined.
 	Divisible   bool
 	quarantined bool // the row belongs to a process that is or was quarantined
+	suspended   bool // the owner is live, but has no lease
 	losses      ownership.LossSummary
 
 	mirrorMayStay bool // see [view.View]
@@ -65,6 +66,7 @@ func Of(t *ownership.Table, id segue.ShardID) ShardState {
 	}
 
 	s.OwnerFenced = !s.Owner.IsZero() && !t.Live(s.Owner, s.OwnerInc)
+	s.suspended = t.Live(s.Owner, s.OwnerInc) && !t.Serves(s.Owner, s.OwnerInc)
 	s.SourceServes = t.Serves(s.Session.From, s.Session.FromInc)
 	s.TargetServes = t.Serves(s.Session.To, s.Session.ToInc)
 
@@ -94,7 +96,7 @@ func ViewOf(s *ShardState, index uint64, self view.Peer) view.View {
 		Lost: s.Lost, Accepted: max(s.Accepted, s.losses.Accepted), Redundant: !s.AssignedMirror.IsZero(), OwnerFenced: s.OwnerFenced,
 		Mirror: view.Peer{Node: s.Mirror.Node, Inc: s.Mirror.Inc}, MirrorSession: s.Mirror.Session, MirrorMayStay: s.mirrorMayStay,
 		Bake: s.Bake, Process: s.Process, Divisible: s.Divisible, Unread: s.Cause == ownership.CauseStop,
-		Unpaced: s.Pace.Off, MaxPause: time.Duration(s.Pace.MaxPause) * time.Millisecond,
+		OwnerSuspended: s.suspended, Unpaced: s.Pace.Off, MaxPause: time.Duration(s.Pace.MaxPause) * time.Millisecond,
 	}
 
 	if s.AssignedInc != 0 {

@@ -37,6 +37,8 @@ type View struct {
 	Redundant bool
 	// OwnerFenced means that the owner can never serve again.
 	OwnerFenced bool
+	// OwnerSuspended means that the owner has no lease, but may resume.
+	OwnerSuspended bool
 	// Bake means that the source becomes the mirror after a handoff to Assigned.
 	Bake bool
 	// Unpaced means that the shard's handoff does not slow down to limit the delay of calls.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -28,9 +29,22 @@ func (s *Subsystem) Offer(ctx context.Context) (segue.Incarnation, []segue.Shard
 	return inc, shards
 }
 
-// Standings describes the copies that this node can resume. A checkpoint leaves out passive processes, so beside an
-// embedded store it counts only for the shards that are complete there, and not damaged.
+// Standings describes the copies that this node can resume: those on its disk, and those of mirrors that have fallen behind.
 func (s *Subsystem) Standings() map[segue.ShardID]coverage.Standing {
+	d := s.Retainer.Lifecycle.Driver()
+	if d == nil {
+		return s.storedStandings()
+	}
+
+	all := d.Behind()
+	maps.Copy(all, s.storedStandings())
+
+	return all
+}
+
+// storedStandings describes the copies on this node's disk. A checkpoint leaves out passive processes, so beside an
+// embedded store it counts only for the shards that are complete there, and not damaged.
+func (s *Subsystem) storedStandings() map[segue.ShardID]coverage.Standing {
 	saved := s.Restorer.Standings()
 
 	w := s.Writer

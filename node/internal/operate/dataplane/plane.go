@@ -87,6 +87,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 			return dp.Cluster.Dial(ctx, id, transport.Handoff)
 		},
 		Blame:      dp.Witness.Blame,
+		HasRoom:    dp.hasRoom,
 		Yielding:   dp.Cluster.Lapsing,
 		Moment:     dp.Lifecycle.Moment,
 		Limits:     dp.Limits,
@@ -334,4 +335,11 @@ func (dp *Plane) Mirrored() []segue.ShardID {
 	}
 
 	return dp.Host.MirroredShards()
+}
+
+// hasRoom reports whether this node can keep the copies of mirrors that have ended. A draining node cannot be given their shards.
+func (dp *Plane) hasRoom() (room bool) {
+	dp.Cluster.Table(func(t *ownership.Table) { room = !t.Members[dp.Cluster.ID()].Draining })
+
+	return room && dp.Memory.Headroom() == nil && (dp.Writer == nil || dp.Writer.Reserve.AdmitShard() == nil)
 }

@@ -1,0 +1,41 @@
+package handoff
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+)
+
+// Behind describes the copies that this node keeps of shards whose mirror it was, and which have no new one yet.
+func (d *Driver) Behind() map[segue.ShardID]coverage.Standing {
+	copies := map[segue.ShardID]coverage.Standing{}
+
+	for _, s := range d.slots {
+		if !s.behind.Load() {
+			continue
+		}
+
+		d.Inspect(s.shard, func(r *Replica) {
+			if protocol.IsBehind(r) {
+				copies[s.shard] = protocol.StandingBehind(r)
+			}
+		})
+	}
+
+	return copies
+}
+
+// shedBehind drops those copies while the node has no room for them.
+func (d *Driver) shedBehind() {
+	for _, s := range d.slots {
+		if !s.behind.Load() {
+			continue
+		}
+
+		if d.cfg.HasRoom() {
+			return
+		}
+
+		d.with(s.shard, func(r *Replica, _ Moment, out *Effects) { protocol.ShedBehind(r, out) })
+	}
+}

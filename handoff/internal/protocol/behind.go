@@ -1,0 +1,61 @@
+package protocol
+
+import (
+	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/view"
+)
+
+// A mirror that the log has removed is behind: it keeps its copy, in role Mirroring, until the shard has another mirror. The owner's
+// copy is newer, but it is the only other one. See docs/internals/mirrors.md.
+
+// laterWrites describes, in a loss record, what a copy that was behind lacks.
+const laterWrites = "(possibly: writes after the mirror fell behind)"
+
+// KeepBehind makes a new replica keep its copy when it ceases to be the mirror.
+func KeepBehind(r *Replica) { r.keepsBehind = true }
+
+// IsBehind reports whether a replica keeps the copy of an ended mirror.
+func IsBehind(r *Replica) bool { return r.behind }
+
+// StandingBehind describes that copy.
+func StandingBehind(r *Replica) coverage.Standing {
+	return coverage.Standing{Position: r.position, Doubtful: true, Lacking: true, Behind: true, Processes: uint64(r.Count())}
+}
+
+// ShedBehind drops a copy that is behind, unless its owner is fenced. The node calls it when it needs the room.
+func ShedBehind(r *Replica, out *Effects) {
+	if r.behind && !r.view.OwnerFenced {
+		r.before = precedent{lost: r.view.Lost, index: r.currentAt(), unaccepted: r.view.Unaccepted}
+		r.forget(out)
+	}
+}
+
+// staysBehind reports whether a replica that the log does not list as the mirror keeps its copy. A shared store has a better one.
+// A copy from before a loss is judged like any other, and retained if it may have the lost state.
+func (r *Replica) staysBehind() bool {
+	v := &r.view
+
+	return r.keepsBehind && (r.behind || r.before.mirror == r.cfg.Self) && r.target.upToDate && !r.shared() && !r.compared.differs &&
+		v.Redundant && v.MirrorSession == 0 && !r.evidence().Successor.Lossy
+}
+
+func (r *Replica) fallBehind(out *Effects) {
+	if !r.behind {
+		r.behind, r.linked, r.silent = true, false, true
+		r.stopLateForwarding(out)
+	}
+}
+
+// resumeBehind makes a replica that is behind the owner. Its copy serves only with a new loss record. Without one the leader knows
+// that the shard is empty, and the copy would bring ended processes back.
+func (r *Replica) resumeBehind(at Moment, out *Effects) {
+	if r.view.Lost <= r.before.lost {
+		r.forget(out)
+		r.admitSuccessor(&view.View{}, at, out)
+
+		return
+	}
+
+	r.lose(FormerOwner(r), []string{laterWrites}, out)
+	r.promote(at, out)
+}
