@@ -23,10 +23,7 @@ const (
 	examEvery   = 500 * time.Millisecond // between two examinations of this node, while there is a reason for them
 	examTimeout = 4 * time.Second
 
-	// A node is sick once sickExams consecutive examinations over at least sickFor have said so. It has recovered when none has for
-	// recoverFor, which is also how long an owner prefers other nodes to a mirror that it has dropped.
-	sickExams  = 2
-	sickFor    = 2 * time.Second
+	// recoverFor is how long a sick node must seem healthy, and how long an owner prefers other nodes to a mirror that it has dropped.
 	recoverFor = 10 * time.Second
 )
 
@@ -119,34 +116,28 @@ func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 // Run examines this node whenever it may be sick, until ctx is done.
 func (s *Service) Run(ctx context.Context) {
 	var (
-		exams       int // consecutive ones that found this node sick
-		first, last time.Time
+		evidence history
+		last     time.Time // of the last examination that found this node sick
 	)
 
 	for clock.Pause(ctx, examEvery) {
-		began, why := time.Now(), ""
-		if s.mayBeSick() || exams > 0 || s.sickness.Load() != nil {
-			why = s.examine(ctx)
-		}
-
-		if why == "" {
-			exams = 0
-
-			if time.Since(last) >= recoverFor && s.sickness.Swap(nil) != nil {
-				s.Log.InfoContext(ctx, "this node has recovered, and accepts shards again")
-			}
-
+		if !s.mayBeSick() && evidence == 0 && s.sickness.Load() == nil {
 			continue
 		}
 
-		if exams++; exams == 1 {
-			first = began
+		hearings := s.examine(ctx)
+		why := diagnose(s.condition(), hearings)
+		evidence = evidence.add(why != "", hearings)
+
+		if why != "" {
+			last = time.Now()
 		}
 
-		last = time.Now()
-
-		if exams >= sickExams && last.Sub(first) >= sickFor && s.sickness.Swap(&why) == nil {
+		switch {
+		case why != "" && evidence.suffices() && s.sickness.Swap(&why) == nil:
 			s.Log.WarnContext(ctx, "this node is sick; its mirrors will take over", "because", why)
+		case evidence == 0 && time.Since(last) >= recoverFor && s.sickness.Swap(nil) != nil:
+			s.Log.InfoContext(ctx, "this node has recovered, and accepts shards again")
 		}
 	}
 }
@@ -158,18 +149,18 @@ func (s *Service) mayBeSick() bool {
 	return s.suspected.Swap(false) || slow || own.StoreFault != "" || own.StoreLag >= sickLag
 }
 
-// examine asks each witness about the next, and returns why this node is sick, or "".
-func (s *Service) examine(ctx context.Context) string {
+// examine asks each witness about the next. It takes two to show that this node is the slow one.
+func (s *Service) examine(ctx context.Context) []hearing {
 	witnesses := s.witnesses(segue.NodeID{})
 	if len(witnesses) < 2 {
-		return ""
+		return nil
 	}
 
 	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, w segue.NodeID) (hearing, error) {
 		return s.hear(ctx, w, witnesses[(i+1)%len(witnesses)], examTimeout), nil
 	})
 
-	return diagnose(s.condition(), hearings)
+	return hearings
 }
 
 // witnesses returns some of the other members that serve. Those that stay come first.

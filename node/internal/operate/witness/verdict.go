@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -69,3 +70,27 @@ func diagnose(own Condition, hearings []hearing) string {
 
 	return ""
 }
+
+// A history is the time for which a node has seemed sick. Time in which it seems healthy takes off less than that, so that links
+// which fail on and off count too.
+type history time.Duration
+
+const (
+	sickFor = history(2 * time.Second)
+	// mostPerExam keeps a single pause from sufficing.
+	mostPerExam = sickFor * 3 / 4
+	forgiven    = history(examEvery / 4)
+)
+
+// add returns the history after one more examination.
+func (h history) add(sick bool, hearings []hearing) history {
+	if !sick {
+		return max(h-forgiven, 0)
+	}
+
+	quickest := slices.MinFunc(hearings, func(a, b hearing) int { return cmp.Compare(a.trip, b.trip) })
+
+	return min(h+min(history(examEvery+quickest.trip), mostPerExam), sickFor)
+}
+
+func (h history) suffices() bool { return h >= sickFor }
