@@ -366,12 +366,6 @@ func (l *resumableConn) resume() error {
 	case l.err != nil:
 		err = l.err
 	case err != nil:
-	case l.offered != nil: // the source has already opened a newer connection
-		l.mu.Unlock()
-
-		_ = conn.Close()
-
-		return nil
 	case !l.sent.Has(position):
 		err = errGap
 	default:
@@ -383,6 +377,10 @@ func (l *resumableConn) resume() error {
 		l.next = position
 		l.heard, l.greeted = time.Time{}, true
 		l.sent.Discard(position)
+
+		if l.retired = l.offered != nil; l.retired { // the source has already opened a newer connection
+			_ = conn.SetReadDeadline(time.Now().Add(readOut))
+		}
 	} else if l.err == nil {
 		l.err = fmt.Errorf("%w: %w; failed to reconnect: %w", errBroken, l.broken, err)
 		err = l.err
