@@ -151,7 +151,7 @@ func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
 
 // reassign finds an owner for a shard that no node has in memory. Of two copies on disk, it takes the better.
 func (d *decider) reassign(o *orphan) {
-	own, mirrored := d.ownerCopy(o), d.mirrorCopy(o)
+	own, mirrored := d.prospects(o)
 	if own == offered && d.stopsWithWorseCopy(o) {
 		mirrored = offered
 	}

@@ -132,6 +132,11 @@ var (
 	Overdue = PerIncarnation[bool]{declare(
 		Spec{Key: "overdue/{inc}", Owner: "shutdown", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
+	// Ephemeral is set if the data directory of an incarnation is deleted with its pod or container. A leader of Segue 0.6.0
+	// ignores it.
+	Ephemeral = PerIncarnation[Marker]{declare(
+		Spec{Key: "ephemeral/{inc}", Owner: "shutdown", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("ephemeral"))}
+
 	// Failover holds the failover time of an incarnation that does not use the default. A leader of Segue 0.4.0
 	// ignores it.
 	Failover = PerIncarnation[FailoverTimes]{declare(
