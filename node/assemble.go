@@ -212,6 +212,7 @@ func (n *Node) operateConfig() *operate.Config {
 		Terms:          n.cfg.terms(),
 		LatencyBudget:  n.cfg.LatencyBudget,
 		SuccessorWait:  n.cfg.SuccessorWait,
+		Ephemeral:      n.cfg.EphemeralDataDir,
 		Checkpoint:     n.cfg.Checkpoint,
 		CheckpointDir:  n.cfg.checkpointDir(),
 		Protection:     n.cfg.protection(),

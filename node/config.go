@@ -137,6 +137,9 @@ type Config struct {
 	// RequireSharedStore keeps the node unready unless Store is a shared one, such as PostgreSQL. Set it where DataDir
 	// is deleted with the node. It has no effect on a node without kinds, or if [DurabilityOff] leaves no kind durable.
 	RequireSharedStore bool
+	// EphemeralDataDir declares that DataDir is deleted with the node's pod or container. Once the node is fenced, its
+	// shards then resume from any other copy instead of waiting for it, and at a stop it prefers any host to its own disk.
+	EphemeralDataDir bool
 	// CookieFile is the path of the cluster's shared secret. It or Cookie is required.
 	CookieFile string
 	// Cookie is the secret itself. Unlike CookieFile, it cannot be rotated while the node runs.

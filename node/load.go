@@ -162,6 +162,8 @@ func newSettings() *settings {
 	f.UintVar(&s.shards, "shards", cluster.DefaultShards, "`number` of shards of a new cluster")
 	f.StringVar(&c.DataDir, "data-dir", "",
 		"`directory` for the Raft log, durable state and checkpoints (default: none, every start is a new node)")
+	f.BoolVar(&c.EphemeralDataDir, "ephemeral-data-dir", false,
+		"--data-dir is deleted with the pod or container, so shards that have another copy do not wait for it")
 	f.BoolVar(&c.Checkpoint, "checkpoint", false, "save state to --data-dir when the whole cluster stops")
 	f.IntVar(&c.Mirrors, "mirrors", 0, "`number` of mirrors for kinds that set none and are not in a shared store: 0 or 1 (default: 0)")
 	f.BoolVar(&c.production, "production", false,

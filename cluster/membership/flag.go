@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
@@ -88,6 +89,16 @@ func flag(v *View, list []Member) {
 	}
 }
 
+// awaitAdvice is like [ownership.AwaitAdvice], and warns of a data directory that may be gone.
+func awaitAdvice(t *ownership.Table, m *Member) string {
+	advice := ownership.AwaitAdvice(m.Node)
+	if notes.Ephemeral.Of(t.Members[m.Node].Inc).Read(t).Found {
+		advice += "; that directory is ephemeral and cannot return if its pod was deleted, so only shards without another copy keep waiting"
+	}
+
+	return advice
+}
+
 // flagLiveness adds the flags that concern a node's membership, reachability and lease, and sets m.GivenUpIn.
 func flagLiveness(v *View, m *Member, add func(c Code, format string, args ...any)) {
 	live := m.Gossip.Live()
@@ -95,7 +106,7 @@ func flagLiveness(v *View, m *Member, add func(c Code, format string, args ...an
 
 	switch {
 	case m.Awaited:
-		add(Awaited, "it stopped, and its shards are reserved for it: %s", ownership.AwaitAdvice(m.Node))
+		add(Awaited, "it stopped, and its shards are reserved for it: %s", awaitAdvice(v.Table, m))
 
 		return
 	case m.Fenced && live && m.Gossip != gossip.StatusSuspect && (v.Troubles[m.Name] > 0 || known < Settled):

@@ -36,6 +36,7 @@ type Config struct {
 	Terms         remedy.Terms
 	LatencyBudget time.Duration
 	SuccessorWait time.Duration
+	Ephemeral     bool // the data directory is deleted with the node
 	// Checkpoint is set if a stop of all nodes keeps their state. CheckpointDir is "" if no kind needs a checkpoint for that.
 	Checkpoint    bool
 	CheckpointDir string
@@ -102,6 +103,7 @@ func New(cfg *Config, b Below) *Subsystem {
 	}
 	monitor.Sources = append(monitor.Sources, unblocker.Source())
 	c.AddLoop(unblocker.Run)
+	c.AddLoop(s.Drainer.Declare)
 
 	s.API = newAPI(b, rewriter, unblocker, monitor, newSlowness(cfg, c))
 	s.Plane.Witness = newWitness(b, s.API.Slowness)
@@ -219,6 +221,7 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 		DrainTimeout:   c.DrainTimeout,
 		SuccessorWait:  cfg.SuccessorWait,
 		DataDir:        c.DataDir,
+		Ephemeral:      cfg.Ephemeral,
 		KeepState:      cfg.Checkpoint,
 		NotifyStopping: cfg.NotifyStopping,
 	}

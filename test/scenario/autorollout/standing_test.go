@@ -335,6 +335,13 @@ func TestFixTakesTheStateFromARestartedHolder(t *testing.T) {
 	})
 }
 
+func TestEphemeralDirectoryKeepsNoStateFromAHolder(t *testing.T) {
+	onSite(t, func(s *site, cfg *node.Config) { onDisk(s, cfg); cfg.EphemeralDataDir = true }, func(s *site) {
+		s.awaitUnready(s.hold(), "holds 12 shards")
+		s.wantCounters(s.launch("fix", good("1.2.0")))
+	})
+}
+
 func TestHolderConvertsBackWhatItHasServed(t *testing.T) {
 	t.Parallel()
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -89,9 +90,11 @@ func worsen(s *admin.Status, word admin.HealthWord, next, reason string) {
 // reportAwaited adds a reason to s for each stopped node that shards wait for.
 func reportAwaited(s *admin.Status, members []membership.Member) {
 	for i := range members {
-		if m := &members[i]; m.Awaited {
-			worsen(s, admin.Unavailable, nextMembers,
-				fmt.Sprintf("%s is stopped and its shards are reserved for it: %s", m.Name, ownership.AwaitAdvice(m.Node)))
+		for _, f := range members[i].Flags {
+			if f.Code == membership.Awaited {
+				_, advice, _ := strings.Cut(f.Text, ": ")
+				worsen(s, admin.Unavailable, nextMembers, fmt.Sprintf("%s is stopped and its shards are reserved for it: %s", members[i].Name, advice))
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )
@@ -38,6 +39,7 @@ func (b *Backend) Forecast(ctx context.Context) admin.LossForecast {
 				Voter:        m.Raft == admin.RaftVoter || m.Raft == admin.RaftLeader,
 				Down:         !t.Serves(m.ID, m.Incarnation) || m.Status == admin.StatusFailed,
 				TakesMirrors: slices.Contains(hosts, m.ID),
+				Ephemeral:    notes.Ephemeral.Of(m.Incarnation).Read(t).Found,
 			}
 			c.Nodes = append(c.Nodes, nodes[m.ID])
 		}

@@ -37,6 +37,7 @@ type Node struct {
 	Voter         bool
 	Down          bool        // it has already failed
 	TakesMirrors  bool        // the leader may place a mirror on it
+	Ephemeral     bool        // its data directory is deleted with its pod or container
 	Protection    *Protection // nil if the node did not report
 }
 
@@ -67,6 +68,8 @@ func (n *Node) apartFrom(other *Node) bool {
 }
 
 func (n *Node) hasDisk() bool { return n.Protection != nil && n.Protection.DataDir }
+
+func (n *Node) hasLastingDisk() bool { return n.hasDisk() && !n.Ephemeral }
 
 // quorum reports whether a majority of the voters runs and survives.
 func (c *Cluster) quorum(survives func(*Node) bool) bool {

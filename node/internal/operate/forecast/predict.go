@@ -138,7 +138,10 @@ func (p *placed) machineLoss() result {
 	return p.orSharedStore(r)
 }
 
-func (p *placed) powerFailure() result {
+const lastingVolume = "a persistent volume for --data-dir, or a shared store"
+
+// restart returns the result of a crash of all nodes, after which they have their data directories.
+func (p *placed) restart() result {
 	r := p.stored()
 	if !p.cluster.quorum((*Node).hasDisk) {
 		r = both(r, p.disklessVoters())
@@ -147,10 +150,22 @@ func (p *placed) powerFailure() result {
 	return p.orSharedStore(r)
 }
 
-// clusterCrash returns the result of a crash of all nodes, which loses as much as a power failure. Its remedy is the
-// cheapest durability level that keeps the processes.
+// replacement is like restart, but an ephemeral data directory that is needed gives the result gone.
+func (p *placed) replacement(gone result) result {
+	if !p.Owner.Ephemeral && p.cluster.quorum((*Node).hasLastingDisk) == p.cluster.quorum((*Node).hasDisk) {
+		return p.restart()
+	}
+
+	return p.orSharedStore(both(p.restart(), gone))
+}
+
+func (p *placed) powerFailure() result {
+	return p.replacement(unknown("ephemeral data directories are deleted if their pods are replaced meanwhile", lastingVolume))
+}
+
+// clusterCrash returns the result of a crash of all nodes. Its remedy is the cheapest durability level that keeps the processes.
 func (p *placed) clusterCrash() result {
-	r := p.powerFailure()
+	r := p.restart()
 	if r.loses == admin.LosesProcesses {
 		r.next = p.enableDurability("async", "node.DurabilityAsync")
 	}
@@ -174,15 +189,23 @@ func (p *placed) badRelease() result {
 func (p *placed) crashingRelease() result {
 	const setVersion = "set Release, or build in a Git clone"
 
+	// Replacing the crashing pods deletes their directories. Without the owner's, the state is gone; without the voters', the quorum.
+	gone := unknown("the voters' ephemeral data directories are deleted with the crashing pods", lastingVolume)
+	if p.Owner.Ephemeral {
+		gone = lost("ephemeral data directories are deleted with the crashing pods", lastingVolume)
+	}
+
+	stored := p.replacement(gone)
+
 	switch settings := p.Owner.Protection; {
 	case !settings.AutoRollout:
-		return either(lost("without a rollout, the old nodes keep no copy", "--auto-rollout"), p.powerFailure())
+		return either(lost("without a rollout, the old nodes keep no copy", "--auto-rollout"), stored)
 	case settings.Unversioned && releasename.Version(p.Owner.Release) == p.Owner.Release:
-		return either(lost("builds without a version get no rollout", setVersion), p.powerFailure())
+		return either(lost("builds without a version get no rollout", setVersion), stored)
 	case !settings.Bakes:
-		return either(lost("without a bake, the old nodes keep no copy", "--rollout-bake 1m"), p.powerFailure())
+		return either(lost("without a bake, the old nodes keep no copy", "--rollout-bake 1m"), stored)
 	case settings.Unversioned:
-		return either(unknown("builds without a version get a rollout only if --config-revision changes", setVersion), p.powerFailure())
+		return either(unknown("builds without a version get a rollout only if --config-revision changes", setVersion), stored)
 	}
 
 	return result{loses: admin.LosesNothing, why: "if it crashes on trial"}

@@ -40,6 +40,11 @@ func TestPredict(t *testing.T) {
 
 	mirrored, both := forecast.Kind{Mirrored: true}, forecast.Kind{Mirrored: true, Durability: handoff.Sync}
 	unchanged := func(*cluster) {}
+	ephemeral := func(c *cluster) {
+		for _, n := range c.Nodes {
+			n.Ephemeral = true
+		}
+	}
 	quarantine := func(kind string) func(*cluster) {
 		return func(c *cluster) {
 			c.Shards = append(c.Shards, forecast.Shard{ID: 1, Owner: c.Nodes[2], Quarantined: kind})
@@ -52,25 +57,29 @@ func TestPredict(t *testing.T) {
 		want   string // the initial of the exposure in each scenario
 		remedy string // part of the remedies
 	}{
-		"safe":             {both, unchanged, "nnnnn", ";;;;segue backup"},
-		"async":            {forecast.Kind{Mirrored: true, Durability: handoff.Async}, unchanged, "nnrrn", ";;--durability sync;--durability sync;"},
-		"unprotected":      {forecast.Kind{}, unchanged, "ppppn", "--mirrors 1;--mirrors 1;--durability sync;--durability async;"},
-		"set in code":      {forecast.Kind{MirrorsSet: true, DurabilitySet: true}, unchanged, "ppppn", "node.Mirrors(1);node.Durable("},
-		"sole node":        {forecast.Kind{}, func(c *cluster) { c.Nodes = c.Nodes[:1] }, "ppppn", "--durability sync;start a node"},
-		"manual":           {mirrored, func(c *cluster) { c.Nodes[0].Protection.AutoRollout = false }, "nnppp", "--auto-rollout"},
-		"no bake":          {mirrored, func(c *cluster) { c.Nodes[0].Protection.Bakes = false }, "nnppp", "--rollout-bake"},
-		"empty":            {mirrored, func(c *cluster) { c.Shards[0].Mirror, c.Nodes[0].Protection.NeedMirror = nil, nil }, "nnppn", ""},
-		"mirror behind":    {mirrored, func(c *cluster) { c.Shards[0].Mirror = nil }, "ppppn", "segue owners"},
-		"mirror down":      {mirrored, func(c *cluster) { c.Nodes[1].Down = true }, "ppppn", "segue owners"},
-		"quarantine":       {mirrored, quarantine("cart"), "ppppn", "--quarantined"},
-		"other quarantine": {mirrored, quarantine("order"), "nnppn", ""},
-		"older owner":      {both, func(c *cluster) { c.Nodes[0].Protection = nil }, "uuuuu", "0.5.0"},
-		"older voters":     {both, func(c *cluster) { c.Nodes[1].Protection, c.Nodes[2].Protection = nil, nil }, "nnuun", "0.5.0"},
-		"no owner":         {both, func(c *cluster) { c.Shards[0].Owner = nil }, "uuuuu", "segue status"},
-		"not formed":       {both, func(c *cluster) { c.Shards = nil }, "uuuuu", "segue status"},
-		"no location":      {both, func(c *cluster) { c.Nodes[1].Location.Machine = "" }, "nunnn", "--machine"},
-		"voters together":  {both, func(c *cluster) { c.Nodes[2].Location.Machine = "b" }, "nunnn", "--voters 3"},
-		"store rewound":    {both, func(c *cluster) { c.Nodes[0].Protection.StoreBehind = true }, "nnuun", "segue status"},
+		"safe":              {both, unchanged, "nnnnn", ";;;;segue backup"},
+		"async":             {forecast.Kind{Mirrored: true, Durability: handoff.Async}, unchanged, "nnrrn", ";;--durability sync;--durability sync;"},
+		"unprotected":       {forecast.Kind{}, unchanged, "ppppn", "--mirrors 1;--mirrors 1;--durability sync;--durability async;"},
+		"set in code":       {forecast.Kind{MirrorsSet: true, DurabilitySet: true}, unchanged, "ppppn", "node.Mirrors(1);node.Durable("},
+		"sole node":         {forecast.Kind{}, func(c *cluster) { c.Nodes = c.Nodes[:1] }, "ppppn", "--durability sync;start a node"},
+		"manual":            {mirrored, func(c *cluster) { c.Nodes[0].Protection.AutoRollout = false }, "nnppp", "--auto-rollout"},
+		"no bake":           {mirrored, func(c *cluster) { c.Nodes[0].Protection.Bakes = false }, "nnppp", "--rollout-bake"},
+		"empty":             {mirrored, func(c *cluster) { c.Shards[0].Mirror, c.Nodes[0].Protection.NeedMirror = nil, nil }, "nnppn", ""},
+		"mirror behind":     {mirrored, func(c *cluster) { c.Shards[0].Mirror = nil }, "ppppn", "segue owners"},
+		"mirror down":       {mirrored, func(c *cluster) { c.Nodes[1].Down = true }, "ppppn", "segue owners"},
+		"quarantine":        {mirrored, quarantine("cart"), "ppppn", "--quarantined"},
+		"other quarantine":  {mirrored, quarantine("order"), "nnppn", ""},
+		"older owner":       {both, func(c *cluster) { c.Nodes[0].Protection = nil }, "uuuuu", "0.5.0"},
+		"older voters":      {both, func(c *cluster) { c.Nodes[1].Protection, c.Nodes[2].Protection = nil, nil }, "nnuun", "0.5.0"},
+		"no owner":          {both, func(c *cluster) { c.Shards[0].Owner = nil }, "uuuuu", "segue status"},
+		"not formed":        {both, func(c *cluster) { c.Shards = nil }, "uuuuu", "segue status"},
+		"no location":       {both, func(c *cluster) { c.Nodes[1].Location.Machine = "" }, "nunnn", "--machine"},
+		"voters together":   {both, func(c *cluster) { c.Nodes[2].Location.Machine = "b" }, "nunnn", "--voters 3"},
+		"store rewound":     {both, func(c *cluster) { c.Nodes[0].Protection.StoreBehind = true }, "nnuun", "segue status"},
+		"ephemeral":         {both, ephemeral, "nnunn", "persistent volume"},
+		"ephemeral voters":  {both, func(c *cluster) { c.Nodes[1].Ephemeral, c.Nodes[2].Ephemeral = true, true }, "nnunn", "persistent volume"},
+		"ephemeral, manual": {both, func(c *cluster) { ephemeral(c); c.Nodes[0].Protection.AutoRollout = false }, "nnunp", "--auto-rollout"},
+		"ephemeral, shared": {both, func(c *cluster) { ephemeral(c); c.Nodes[0].Protection.SharedStore = true }, "nnnnn", ""},
 		"diskless voter": {both, func(c *cluster) {
 			c.Nodes[0].Voter, c.Nodes[1].Voter = false, false
 			c.Nodes[2].Protection.DataDir = false

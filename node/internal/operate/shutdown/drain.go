@@ -40,6 +40,7 @@ type Drainer struct {
 	DrainTimeout   time.Duration
 	SuccessorWait  time.Duration
 	DataDir        string
+	Ephemeral      bool                  // DataDir is deleted with the node
 	KeepState      bool                  // write a checkpoint when the whole cluster stops
 	NotifyStopping func(context.Context) // called when the drain begins
 	Busy           func() bool           // reports whether the application's server has open requests; nil without one
@@ -118,8 +119,8 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 	return by, err
 }
 
-// handOver leaves the cluster. After the wait for a successor, a node with a data directory gives up early if no
-// peer has the memory for its shards, or if only a former mirror's copy is left.
+// handOver leaves the cluster. After the wait for a successor, a node with a data directory gives up early if only
+// a former mirror's copy is left or, unless the directory is ephemeral, if no peer has the memory for its shards.
 func (dr *Drainer) handOver(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -134,8 +135,11 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 	watcher.Go(func() { cancel(dr.chooseHeirs(ctx)) })
 	watcher.Go(func() {
 		if dr.DataDir != "" && clock.Pause(ctx, wait) {
-			watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })
 			watcher.Go(func() { cancel(watchAbsentOwners(ctx, dr.Cluster)) })
+
+			if dr.hasLastingDisk() {
+				cancel(watchPeerMemory(ctx, dr.Cluster))
+			}
 		}
 	})
 

@@ -38,7 +38,7 @@ func (dr *Drainer) lasts() bool {
 		return true
 	}
 
-	return dr.DataDir != "" && dr.SuccessorWait == 0 && (stored || dr.KeepState)
+	return dr.hasLastingDisk() && dr.SuccessorWait == 0 && (stored || dr.KeepState)
 }
 
 // chooseHeirs lowers the node's demands once no approved host is left to wait for. The node first serves as the reference for a release
@@ -58,7 +58,7 @@ func (dr *Drainer) chooseHeirs(ctx context.Context) error {
 		switch {
 		case reference, dr.Lifecycle.AwaitsSuccessor.Load():
 			heirs = ownership.ApprovedHeirs
-		case others.serving && (time.Since(began) < limit || dr.DataDir != ""), !others.holding:
+		case others.serving && (time.Since(began) < limit || dr.hasLastingDisk()), !others.holding:
 			accompanied = time.Now()
 		case others.unjudged, !dr.lasts():
 			heirs = ownership.AnyHeirs
