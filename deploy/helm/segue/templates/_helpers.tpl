@@ -182,6 +182,7 @@ selector), image, resources (values with memory and cpu), workload (its name), s
 {{- end -}}
 {{- /* A StatefulSet starts no replacement before its pod has stopped. */ -}}
 {{- if and $service (not $values.persistence.enabled) }}{{ $_ := set $settings "successor-wait" "2m" }}{{ end -}}
+{{- if and $service (not $values.persistence.enabled) }}{{ $_ := set $settings "ephemeral-data-dir" true }}{{ end -}}
 {{- if and $service (include "segue.production" .root) -}}
 {{- $_ := set $settings "production" true -}}
 {{- /* Shards would wait forever for a checkpoint in a deleted emptyDir. Only settings turns on automatic rollouts. */ -}}
