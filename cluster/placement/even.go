@@ -82,7 +82,9 @@ func (b *MirrorBalancer) Round(t *ownership.Table, now time.Time) []ownership.Co
 
 	for len(moves) < evenMoves {
 		move, difference := b.steepest(t, load, hosts, targets)
-		if b.begun = difference > 2+mean/4 || (b.begun && difference > 1); !b.begun {
+
+		b.begun = difference > 2+mean/4 || (b.begun && difference > 1)
+		if !b.begun {
 			break
 		}
 
@@ -118,7 +120,8 @@ func (b *MirrorBalancer) steepest(t *ownership.Table, load mirrorLoad, hosts, ta
 
 			spread := load.pairs[pair{s.Owner, from}] - load.pairs[pair{s.Owner, to}]
 			if (difference > most || spread > spreads) && t.Overlap(s.Owner, to) <= t.Overlap(s.Owner, from) {
-				best, most, spreads = ownership.Move{Shard: id, To: to}, difference, spread
+				best = ownership.Move{Shard: id, To: to}
+				most, spreads = difference, spread
 			}
 		}
 	}

@@ -37,7 +37,9 @@ func TestMirrorsEvenOut(t *testing.T) {
 
 		for _, name := range []string{"a", "b", "c"} {
 			cfg := release("1.0.0", node.Mirrors(1))
-			cfg.Name, cfg.Voters, cfg.Expect, cfg.Shards, cfg.Mirrors, cfg.BalanceAfter = name, 3, 3, 48, 1, 5*time.Second
+			cfg.Name, cfg.BalanceAfter = name, 5*time.Second
+			cfg.Voters, cfg.Expect = 3, 3
+			cfg.Shards, cfg.Mirrors = 48, 1
 			c.Launch(cfg)
 		}
 
@@ -78,7 +80,9 @@ func TestMirrorOutlastsAFailingReplacement(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{Latency: time.Millisecond})
 		start := func(name, zone string) *testcluster.Node {
 			cfg := release("1.0.0", node.Mirrors(1))
-			cfg.Name, cfg.Zone, cfg.Shards, cfg.Mirrors, cfg.HandoffTimeout = name, zone, 1, 1, 20*time.Millisecond
+			cfg.Name, cfg.Zone = name, zone
+			cfg.Shards, cfg.Mirrors = 1, 1
+			cfg.HandoffTimeout = 20 * time.Millisecond
 
 			return c.Start(cfg)
 		}

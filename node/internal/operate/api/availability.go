@@ -93,7 +93,8 @@ func reportAwaited(s *admin.Status, members []membership.Member) {
 		for _, f := range members[i].Flags {
 			if f.Code == membership.Awaited {
 				_, advice, _ := strings.Cut(f.Text, ": ")
-				worsen(s, admin.Unavailable, nextMembers, fmt.Sprintf("%s is stopped and its shards are reserved for it: %s", members[i].Name, advice))
+				worsen(s, admin.Unavailable, nextMembers,
+					fmt.Sprintf("%s is stopped and its shards are reserved for it: %s", members[i].Name, advice))
 			}
 		}
 	}
