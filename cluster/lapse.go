@@ -26,10 +26,10 @@ func (c *Cluster) Lapsing() bool { return c.lapse.active.Load() }
 
 // lapses reports whether the next renewal is left out.
 func (c *Cluster) lapses(ctx context.Context) bool {
-	limit := c.cfg.Lease + lapseMargin
+	limit := min(c.cfg.Lease+lapseMargin, c.cfg.FenceAfter*3/4)
 
 	// A longer FailoverAfter would leave the shards unserved for that long, and a short FenceAfter would end the node.
-	wanted := c.cfg.FailoverAfter <= c.cfg.Lease && limit < c.cfg.FenceAfter && !c.withdrawn.Load() && c.mustYield()
+	wanted := c.cfg.FailoverAfter <= c.cfg.Lease && limit > c.cfg.Lease && !c.withdrawn.Load() && c.mustYield()
 
 	switch since := time.Since(c.lapse.began); {
 	case !wanted, c.raft.IsLeader(): // a sick leader transfers its leadership first
