@@ -1,0 +1,106 @@
+package witness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/wire/wiretest"
+)
+
+const (
+	quick = time.Millisecond
+	slow  = 1200 * time.Millisecond
+)
+
+func TestWireFormat(t *testing.T) {
+	t.Parallel()
+
+	wiretest.Message(t, "question", &Question{Suspect: segue.NodeID{1}})
+	wiretest.Message(t, "testimony", &Testimony{Own: Condition{StoreFault: "full", StoreLag: 1, Sick: true}, Took: 2, Reached: true})
+}
+
+// heard describes a witness that answers after a round trip, and needs the time onward to reach the suspect.
+func heard(trip, onward time.Duration, own Condition) hearing {
+	return hearing{trip: trip, answered: true, testimony: &Testimony{Own: own, Took: min(onward, slowTrip), Reached: onward < slowTrip}}
+}
+
+func TestMirrorIsConvictedOnlyByANearWitness(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		hearing hearing
+		want    bool
+	}{
+		"the mirror is slow":       {heard(quick, slow, Condition{}), true},
+		"only the link is slow":    {heard(quick, quick, Condition{}), false},
+		"this node is slow":        {heard(slow, quick, Condition{}), false},
+		"everything is slow":       {heard(slow, slow, Condition{}), false},
+		"the witness fails":        {hearing{trip: quick}, false},
+		"a near witness is older":  {hearing{trip: quick, answered: true}, true},
+		"a distant witness is old": {hearing{trip: slow, answered: true}, false},
+	} {
+		if got := c.hearing.convicts(); got != c.want {
+			t.Errorf("%s: convicts = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
+	t.Parallel()
+
+	var (
+		well     = Condition{}
+		full     = Condition{StoreFault: "full"}
+		lagging  = Condition{StoreLag: sickLag}
+		near     = heard(quick, quick, well)
+		far      = heard(slow, quick, well)
+		timedOut = hearing{trip: examTimeout}
+	)
+
+	for name, c := range map[string]struct {
+		own      Condition
+		hearings []hearing
+		sick     bool
+	}{
+		"all is well":                {well, []hearing{near, near}, false},
+		"all its links are slow":     {well, []hearing{far, far}, true},
+		"one is slow and one is cut": {well, []hearing{far, timedOut}, true},
+		"one link is slow":           {well, []hearing{far, near}, false},
+		"no witness answers":         {well, []hearing{timedOut, timedOut}, false},
+		"all links are slow":         {well, []hearing{heard(slow, slow, well), heard(slow, slow, well)}, false},
+		"its disk is full":           {full, []hearing{near, near}, true},
+		"two disks are full":         {full, []hearing{near, heard(quick, quick, full)}, false},
+		"its disk stalls":            {lagging, []hearing{near, near}, true},
+		"all disks are slow":         {lagging, []hearing{heard(quick, quick, Condition{StoreLag: time.Second}), near}, false},
+		"another node has yielded":   {full, []hearing{near, heard(quick, quick, Condition{Sick: true})}, false},
+		"there is no witness":        {full, nil, false},
+	} {
+		if why := diagnose(c.own, c.hearings); (why != "") != c.sick {
+			t.Errorf("%s: diagnosis %q, want sick = %t", name, why, c.sick)
+		}
+	}
+}
+
+func TestOnePauseIsNoSicknessButARecurringOneIs(t *testing.T) {
+	t.Parallel()
+
+	paused := []hearing{{trip: time.Minute}}
+
+	h := history(0).add(true, paused)
+	if h.suffices() {
+		t.Error("a single examination suffices")
+	}
+
+	if h = h.add(false, nil).add(false, nil).add(true, paused); !h.suffices() {
+		t.Errorf("history = %v after a second pause; want it to suffice", time.Duration(h))
+	}
+
+	for range 16 {
+		h = h.add(false, nil)
+	}
+
+	if h != 0 {
+		t.Errorf("history = %v after eight healthy seconds; want 0", time.Duration(h))
+	}
+}
