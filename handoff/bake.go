@@ -80,9 +80,7 @@ func (d *Driver) mirrorLost(mirror Peer, why error) {
 	d.cfg.Logger.Warn("mirror timed out; dropping it", "node", mirror.Node, "sessions", len(lost), "limit", d.cfg.Confirm, "because", why)
 
 	for _, s := range lost {
-		for _, shard := range s.shards {
-			d.with(shard, func(r *Replica, _ Moment, out *Effects) { r.Unlinked(s.session, errLate, out) })
-		}
+		s.each(func(r *Replica, out *Effects) { r.Unlinked(s.session, errLate, out) })
 	}
 }
 

@@ -189,7 +189,7 @@ func (w *confirmWatch) check(written uint64, seen receipt) (age, stuck int) {
 
 // inquire asks whether the mirror is to blame for the delay.
 func (s *stream) inquire(ctx context.Context) {
-	err := s.far.blame(ctx)
+	err := s.far.d.cfg.Blame(ctx, s.far.peer)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -45,20 +45,15 @@ func (e *farEnd) stake() (highest protocol.Stake) {
 	return highest
 }
 
-// blame returns the reason to give the peer up, or nil to wait for it.
-func (e *farEnd) blame(ctx context.Context) error {
-	if e.d.cfg.Blame == nil {
-		return errLate
+func (e *farEnd) each(f func(r *Replica, out *Effects)) {
+	for _, shard := range e.shards {
+		e.d.with(shard, func(r *Replica, _ Moment, out *Effects) { f(r, out) })
 	}
-
-	return e.d.cfg.Blame(ctx, e.peer)
 }
 
 // interrupted tells the replicas why the stream's connection broke, or with nil that it has been replaced.
 func (e *farEnd) interrupted(why error) {
-	for _, shard := range e.shards {
-		e.d.with(shard, func(r *Replica, _ Moment, _ *Effects) { protocol.Interrupted(r, e.session, why) })
-	}
+	e.each(func(r *Replica, _ *Effects) { protocol.Interrupted(r, e.session, why) })
 }
 
 // whileAwaited returns a context that ends when a broken stream should be given up: after the time least, unless a mirror
@@ -77,7 +72,9 @@ func (e *farEnd) whileAwaited(ctx context.Context, least time.Duration, expired 
 			case stake == protocol.NoStake, waited > 2*maxPatience, stake == protocol.OwnersStake && waited > maxPatience:
 				why = expired
 			case stake == protocol.OwnersStake:
-				why = e.blame(ctx)
+				why = e.d.cfg.Blame(ctx, e.peer)
+			default:
+				e.each(func(r *Replica, out *Effects) { protocol.Stalled(r, e.session, out) })
 			}
 		}
 

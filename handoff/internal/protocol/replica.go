@@ -112,6 +112,7 @@ type Replica struct {
 	session view.Session // the present or last one
 	linked  bool         // the stream of the session is up, as far as is known
 	silent  bool         // the stream is down after a timeout or an orderly close, which does not imply that the peer crashed
+	stalled bool         // see [Stalled]
 	closed  bool         // at a former source or a mirror: callers are redirected to the owner instead of forwarded
 
 	// Each is zero outside the roles that use it; see [Replica.become].
@@ -218,7 +219,7 @@ func (r *Replica) become(q Role) {
 func (r *Replica) open(s view.Session, q Role) {
 	r.session = s
 	r.linked = true
-	r.silent = false
+	r.silent, r.stalled = false, false
 	r.closed = q == Mirroring
 	r.become(q)
 }

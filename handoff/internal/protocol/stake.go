@@ -38,7 +38,16 @@ func StakeIn(r *Replica, id segue.SessionID) Stake {
 // precede [Replica.Unlinked], and must know whether the peer may have crashed.
 func Interrupted(r *Replica, id segue.SessionID, why error) {
 	if id == r.session.ID && r.linked {
-		r.silent = silence(why)
+		r.silent, r.stalled = silence(why), false
+	}
+}
+
+// Stalled reports that a broken stream is slow to resume. A target that has every process then commits, as it would if the stream
+// were lost: its source may have restarted.
+func Stalled(r *Replica, id segue.SessionID, out *Effects) {
+	if id == r.session.ID && r.linked && !r.stalled {
+		r.stalled = true
+		r.claim(out)
 	}
 }
 

@@ -357,7 +357,7 @@ func Claims(r *Replica, id segue.SessionID) bool { return r.session.ID == id && 
 
 // claim proposes Commit for a source that has sent every process and then failed.
 func (r *Replica) claim(out *Effects) {
-	if r.target.claimed || !r.mayCommit() || (r.linked && !r.view.PartnerAway) {
+	if r.target.claimed || !r.mayCommit() || (r.linked && !r.stalled && !r.view.PartnerAway) {
 		return
 	}
 

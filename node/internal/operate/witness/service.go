@@ -35,7 +35,7 @@ var (
 
 // A Question asks a witness how it reaches a suspect, or with a zero Suspect only for an answer. It is part of the wire format.
 type Question struct {
-	Suspect segue.NodeID `msgpack:"n"`
+	Suspect handoff.Peer `msgpack:"p"`
 }
 
 // OpTestify is answered by [Service.Serve].
@@ -75,11 +75,11 @@ func (s *Service) Dropping(mirror segue.NodeID) { s.dropped.Store(&droppedMirror
 
 // Serve tries to reach the suspect.
 func (s *Service) Serve(ctx context.Context, q *Question) (*Testimony, error) {
-	t := &Testimony{Own: s.condition()}
+	t := &Testimony{Own: s.condition(), Inc: s.Cluster.Inc()}
 
-	if !q.Suspect.IsZero() {
-		h := s.hear(ctx, q.Suspect, segue.NodeID{}, slowTrip)
-		t.Took, t.Reached = h.trip, h.answered
+	if !q.Suspect.Node.IsZero() {
+		h := s.hear(ctx, q.Suspect.Node, handoff.Peer{}, slowTrip)
+		t.Took, t.Reached = h.trip, h.answered && (h.testimony == nil || h.testimony.Inc == q.Suspect.Inc)
 	}
 
 	return t, nil
@@ -102,8 +102,8 @@ func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 		return errUnheard
 	}
 
-	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, _ int, w segue.NodeID) (hearing, error) {
-		return s.hear(ctx, w, mirror.Node, 2*slowTrip), nil
+	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, _ int, w handoff.Peer) (hearing, error) {
+		return s.hear(ctx, w.Node, mirror, 2*slowTrip), nil
 	})
 
 	if slices.ContainsFunc(hearings, hearing.convicts) {
@@ -156,25 +156,25 @@ func (s *Service) examine(ctx context.Context) []hearing {
 		return nil
 	}
 
-	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, w segue.NodeID) (hearing, error) {
-		return s.hear(ctx, w, witnesses[(i+1)%len(witnesses)], examTimeout), nil
+	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, w handoff.Peer) (hearing, error) {
+		return s.hear(ctx, w.Node, witnesses[(i+1)%len(witnesses)], examTimeout), nil
 	})
 
 	return hearings
 }
 
 // witnesses returns some of the other members that serve. Those that stay come first.
-func (s *Service) witnesses(except segue.NodeID) []segue.NodeID {
-	var staying, leaving []segue.NodeID
+func (s *Service) witnesses(except segue.NodeID) []handoff.Peer {
+	var staying, leaving []handoff.Peer
 
 	s.Cluster.Table(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			switch {
 			case id == except || id == s.Cluster.ID() || !t.Serves(id, m.Inc):
 			case m.Draining:
-				leaving = append(leaving, id)
+				leaving = append(leaving, handoff.Peer{Node: id, Inc: m.Inc})
 			default:
-				staying = append(staying, id)
+				staying = append(staying, handoff.Peer{Node: id, Inc: m.Inc})
 			}
 		}
 	})
@@ -185,7 +185,7 @@ func (s *Service) witnesses(except segue.NodeID) []segue.NodeID {
 }
 
 // hear asks a witness about a suspect.
-func (s *Service) hear(ctx context.Context, witness, suspect segue.NodeID, limit time.Duration) hearing {
+func (s *Service) hear(ctx context.Context, witness segue.NodeID, suspect handoff.Peer, limit time.Duration) hearing {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 

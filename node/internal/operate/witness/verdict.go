@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/segue-cluster/segue"
 )
 
 const (
@@ -26,8 +28,9 @@ type Condition struct {
 
 // A Testimony is the answer of a witness. It is part of the wire format.
 type Testimony struct {
-	Own Condition `msgpack:"o"`
-	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether it got an answer.
+	Own Condition         `msgpack:"o"`
+	Inc segue.Incarnation `msgpack:"i"`
+	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether that incarnation answered.
 	Took    time.Duration `msgpack:"t,omitempty"`
 	Reached bool          `msgpack:"r,omitempty"`
 }

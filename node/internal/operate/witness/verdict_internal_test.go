@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
@@ -16,8 +17,8 @@ const (
 func TestWireFormat(t *testing.T) {
 	t.Parallel()
 
-	wiretest.Message(t, "question", &Question{Suspect: segue.NodeID{1}})
-	wiretest.Message(t, "testimony", &Testimony{Own: Condition{StoreFault: "full", StoreLag: 1, Sick: true}, Took: 2, Reached: true})
+	wiretest.Message(t, "question", &Question{Suspect: handoff.Peer{Node: segue.NodeID{1}, Inc: 2}})
+	wiretest.Message(t, "testimony", &Testimony{Own: Condition{StoreFault: "full", StoreLag: 1, Sick: true}, Inc: 3, Took: 2, Reached: true})
 }
 
 // heard describes a witness that answers after a round trip, and needs the time onward to reach the suspect.
