@@ -94,11 +94,18 @@ func (t *Transport) connect(ctx context.Context, node segue.NodeID, addr, proto 
 
 	var c *Conn
 
+	began := time.Now()
+
 	err = during(ctx, raw, func() error {
 		c, err = t.introduce(ctx, raw, node, proto)
 
 		return err
 	})
+
+	if _, relayed := raw.(tunnel); !relayed && !node.IsZero() && time.Since(began) >= slowHandshake {
+		t.relayedNodes.noteSlow(node, time.Now())
+	}
+
 	if err != nil {
 		_ = raw.Close()
 

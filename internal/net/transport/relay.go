@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -30,6 +31,11 @@ const (
 	// After a node was reached through a relay, dials to it skip headStart and try relays at once for this long.
 	// The RPC pool redials relayed connections more often than this, so its redials do not wait for headStart.
 	relayedTTL = 2 * time.Minute
+
+	// A link that loses packets may accept a connection at once. If its handshake then takes slowHandshake, the relays get the
+	// head start for slowTTL.
+	slowHandshake = 4 * headStart
+	slowTTL       = time.Minute
 
 	// A refusal comes from a firewall or, more often, from the host of a node that has exited. Relays have
 	// refusalTimeout to show that it was a firewall. If none does, further refusals are final for refusalTTL, so that
@@ -89,9 +95,9 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 }
 
 // direct tries only the direct route, for at most headStart. It fails at once if the node was recently reached
-// through a relay.
+// through a relay, or only slowly.
 func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
-	if t.relayedNodes.due(node, time.Now()) {
+	if now := time.Now(); t.relayedNodes.due(node, now) || t.relayedNodes.isSlow(node, now) {
 		return nil, errNoHeadStart
 	}
 
@@ -133,11 +139,18 @@ func (t *Transport) afterRefusal(ctx context.Context, node segue.NodeID, addr st
 
 // dialAnyRoute races the direct route against the relays.
 func (t *Transport) dialAnyRoute(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
+	relays := t.cfg.Relays(node)
+
 	ways := []func(context.Context) (net.Conn, error){
-		func(ctx context.Context) (net.Conn, error) { return t.cfg.Network.Dial(ctx, addr) },
+		func(ctx context.Context) (net.Conn, error) {
+			if len(relays) > 0 && t.relayedNodes.isSlow(node, time.Now()) {
+				clock.Pause(ctx, headStart)
+			}
+
+			return t.cfg.Network.Dial(ctx, addr)
+		},
 	}
 
-	relays := t.cfg.Relays(node)
 	for _, relay := range relays[:min(len(relays), maxRelays)] {
 		ways = append(ways, func(ctx context.Context) (net.Conn, error) { return t.through(ctx, relay, node) })
 	}

@@ -17,10 +17,13 @@ type relayedNodes struct {
 	mu    sync.Mutex
 	until map[segue.NodeID]time.Time // expiry times; an expired entry still means that the last dial was relayed
 	down  map[segue.NodeID]time.Time // until when a refusal is final, because the relays failed too
+	slow  map[segue.NodeID]time.Time // until when the direct route counts as slow
 }
 
 func newRelayedNodes(l *slog.Logger) *relayedNodes {
-	return &relayedNodes{logger: l, until: make(map[segue.NodeID]time.Time), down: make(map[segue.NodeID]time.Time)}
+	return &relayedNodes{
+		logger: l, until: map[segue.NodeID]time.Time{}, down: map[segue.NodeID]time.Time{}, slow: map[segue.NodeID]time.Time{},
+	}
 }
 
 // due reports whether a node was recently reached through a relay.
@@ -94,4 +97,21 @@ func (d *relayedNodes) isDown(node segue.NodeID, now time.Time) bool {
 	defer d.mu.Unlock()
 
 	return now.Before(d.down[node])
+}
+
+// noteSlow records that a handshake on the direct route to a node was slow.
+func (d *relayedNodes) noteSlow(node segue.NodeID, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	maps.DeleteFunc(d.slow, func(_ segue.NodeID, until time.Time) bool { return now.After(until) })
+	d.slow[node] = now.Add(slowTTL)
+}
+
+// isSlow reports whether noteSlow was called for a node within slowTTL.
+func (d *relayedNodes) isSlow(node segue.NodeID, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	return now.Before(d.slow[node])
 }
