@@ -24,7 +24,7 @@ type Decision struct {
 	Fences []ownership.Command
 	// Reserved lists those of the expired members whose shards will wait for them.
 	Reserved []segue.NodeID
-	// Notes must precede the Transfers. See [notes.Resumed].
+	// Notes must precede the Transfers. They record losses, or are those of [notes.Resumed].
 	Notes []ownership.Command
 	// Transfers give shards new owners. They are independent of each other.
 	Transfers []ownership.Command
@@ -266,9 +266,8 @@ func (d *decider) lose(o *orphan) {
 		lost = max(lost, 1)
 	}
 
-	// The copy may lack processes although it has as many. A count above zero makes the shard refuse absent keys.
 	if keeper, kept, ok := d.behind(o); ok && lost > 0 {
-		d.give(o, keeper, max(lost, kept.Processes+1)-kept.Processes)
+		d.resumeBehind(o, keeper, lost-min(lost, kept.Processes))
 	} else if to, ok := placement.Successor(d.candidates(o, placement.Any), o.id, d.load); ok {
 		d.give(o, to, lost)
 	}

@@ -8,9 +8,6 @@ import (
 // A mirror that the log has removed is behind: it keeps its copy, in role Mirroring, until the shard has another mirror. The owner's
 // copy is newer, but it is the only other one. See docs/internals/mirrors.md.
 
-// laterWrites describes, in a loss record, what a copy that was behind lacks.
-const laterWrites = "(possibly: writes after the mirror fell behind)"
-
 // KeepBehind makes a new replica keep its copy when it ceases to be the mirror.
 func KeepBehind(r *Replica) { r.keepsBehind = true }
 
@@ -31,12 +28,12 @@ func ShedBehind(r *Replica, out *Effects) {
 }
 
 // staysBehind reports whether a replica that the log does not list as the mirror keeps its copy. A shared store has a better one.
-// A copy from before a loss is judged like any other, and retained if it may have the lost state.
+// If the owner serves on after a loss, the copy is judged like any other, and retained if it may have the lost state.
 func (r *Replica) staysBehind() bool {
 	v := &r.view
 
 	return r.keepsBehind && (r.behind || r.before.mirror == r.cfg.Self) && r.target.upToDate && !r.shared() && !r.compared.differs &&
-		v.Redundant && v.MirrorSession == 0 && !r.evidence().Successor.Lossy
+		v.Redundant && v.MirrorSession == 0 && (v.OwnerFenced || !r.evidence().Successor.Lossy)
 }
 
 func (r *Replica) fallBehind(out *Effects) {
@@ -44,18 +41,19 @@ func (r *Replica) fallBehind(out *Effects) {
 		r.behind, r.linked, r.silent = true, false, true
 		r.stopLateForwarding(out)
 	}
+
+	r.target.lossRecorded = r.target.lossRecorded || (r.view.OwnerFenced && r.view.Lossy)
 }
 
-// resumeBehind makes a replica that is behind the owner. Its copy serves only with a new loss record. Without one the leader knows
+// resumeBehind makes a replica that is behind the owner. Its copy serves only with a loss record. Without one the leader knows
 // that the shard is empty, and the copy would bring ended processes back.
 func (r *Replica) resumeBehind(at Moment, out *Effects) {
-	if r.view.Lost <= r.before.lost {
+	if !r.target.lossRecorded && !r.view.Lossy {
 		r.forget(out)
 		r.admitSuccessor(&view.View{}, at, out)
 
 		return
 	}
 
-	r.lose(FormerOwner(r), []string{laterWrites}, out)
 	r.promote(at, out)
 }

@@ -9,12 +9,13 @@ import (
 
 // target is the state of a replica in the roles Ready, Executing and Mirroring.
 type target struct {
-	roster   map[string]bool // existing processes that have not arrived
-	rostered bool            // the roster is complete
-	whole    bool            // the source has sent every process
-	upToDate bool            // this node has every acknowledged write
-	claimed  bool            // this node has proposed the session's Commit or Abort itself; see [Replica.claim]
-	came     Tally           // counts the processes that were cut over
+	roster       map[string]bool // existing processes that have not arrived
+	rostered     bool            // the roster is complete
+	whole        bool            // the source has sent every process
+	upToDate     bool            // this node has every acknowledged write
+	claimed      bool            // this node has proposed the session's Commit or Abort itself; see [Replica.claim]
+	lossRecorded bool            // the copy is behind, and the log has a loss since its owner was fenced
+	came         Tally           // counts the processes that were cut over
 
 	verifying bool // the echo waits for [Verified]
 

@@ -105,6 +105,9 @@ func AsyncWrites(period string) string { return asyncWrites + period + ")" }
 // BeyondAsync reports whether a name in a loss record is anything but [AsyncWrites].
 func BeyondAsync(name string) bool { return !strings.HasPrefix(name, asyncWrites) }
 
+// LaterWrites describes, in a loss record, what the copy of a mirror that fell behind lacks.
+const LaterWrites = "(possibly: writes after the mirror fell behind)"
+
 // OfWrites reports whether a name in a loss record describes writes that running processes may lack. All such
 // descriptions begin alike, as [Rewound] does.
 func OfWrites(name string) bool { return strings.HasPrefix(name, "(possibly: ") }
