@@ -64,7 +64,13 @@ func (s switchCrash) run(t *testing.T, c *testcluster.Cluster) {
 		c.Heal()
 	}
 
+	began := time.Now()
 	expectCount(t, x.mirror, "get", 1)
+
+	if took := time.Since(began); took > 10*time.Second {
+		t.Errorf("the failover took %v; want no wait for the fence", took)
+	}
+
 	c.Advance(time.Second)
 
 	if losses, err := x.mirror.Admin().Losses(t.Context()); err != nil || len(losses) > 0 {
