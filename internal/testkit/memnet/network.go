@@ -146,12 +146,26 @@ func (n *Network) CutWhere(stop func(w Way) bool) {
 // Expire fails the connections whose data is held back by a cut, as a kernel does when data stays unacknowledged:
 // both ends read ETIMEDOUT. Freezing does not count as a cut, because a stopped process's kernel still
 // acknowledges.
-func (n *Network) Expire() {
+func (n *Network) Expire() { n.ExpireAfter(0) }
+
+// ExpireAfter is [Network.Expire] for the connections that its calls have found held back for at least a time. Called
+// periodically, it simulates TCP_USER_TIMEOUT.
+func (n *Network) ExpireAfter(limit time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	for c := range n.conns {
-		if n.cutLocked(c) && c.in.holds() {
+		if !n.cutLocked(c) || !c.in.holds() {
+			c.heldSince = time.Time{}
+
+			continue
+		}
+
+		if c.heldSince.IsZero() {
+			c.heldSince = time.Now()
+		}
+
+		if time.Since(c.heldSince) >= limit {
 			c.in.fail(syscall.ETIMEDOUT)
 			c.out.fail(syscall.ETIMEDOUT)
 		}

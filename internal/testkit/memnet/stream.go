@@ -91,6 +91,7 @@ type Conn struct {
 	in, out       *pipe
 	hello         *hello      // shared by both ends
 	spoke         atomic.Bool // the dialer has written; always true at the accepting end
+	heldSince     time.Time   // see [Network.ExpireAfter]; guarded by the lock of the network
 }
 
 // hello holds the dialed port and the dialer's first write, by which filters such as that of [Network.CutWhere]

@@ -196,6 +196,7 @@ func (w *sickWorld) simulate() {
 	w.addWitnesses()
 	w.await("the first mirrors", func() error { return w.aside(callTimeout, w.mirrored) })
 	w.watchService()
+	w.expireConnections()
 	w.inspect() // for the leader
 	w.sleep(time.Second + upTo(w.rand, 2*time.Second))
 

@@ -3,11 +3,13 @@
 package swarm_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
@@ -37,6 +39,17 @@ func (w *sickWorld) addrOf(m *machine) netip.Addr { return netip.MustParseAddr(w
 func (w *sickWorld) installLinks() {
 	w.links.Store(&linkFaults{})
 	w.changeLinks(func(*linkFaults) {})
+}
+
+// expireConnections ends the connections whose data a cut holds back, as the timeout of the nodes' sockets does.
+func (w *sickWorld) expireConnections() {
+	const userTimeout = 2 * time.Second
+
+	w.clients.run(func(ctx context.Context) {
+		for clock.Pause(ctx, userTimeout/8) {
+			memnet.Of(w.cluster).ExpireAfter(userTimeout)
+		}
+	})
 }
 
 func (w *sickWorld) changeLinks(change func(*linkFaults)) {
