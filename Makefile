@@ -187,7 +187,7 @@ soak: ## kill nodes at every step of a session for SOAK
 	$(EXTERNAL) test -tags soak -count=1 -timeout=0 -v -run TestSoak ./e2e -args -budget $(SOAK) -progress $(CURDIR)/dist/soak.json
 
 netns: ## inject every fault into six hosts with their own networks and disks; needs root
-	$(EXTERNAL) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run TestFaults ./e2e -args -fault-seed $(SEED)
+	$(EXTERNAL) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run 'TestFaults|TestMachineSlowsThenDies' ./e2e -args -fault-seed $(SEED)
 
 .PHONY: failover throttled
 failover: ## measure the outages after KILLS crashes and lost machines beside Segue 0.4.0, and in clusters of both versions

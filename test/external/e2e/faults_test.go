@@ -82,19 +82,7 @@ func newScene(ctx context.Context, t *testing.T) *scene {
 	failover := drawFailover(t)
 	s.place = func(n *nodeSpec) {
 		n.Failover = failover[len(s.nodes)%len(failover)]
-		h := s.w.hosts[len(s.nodes)]
-		n.Bind = h.addr.String() + gossipPort
-		n.Data = h.addr.String() + dataPort
-		n.Admin = "unix://" + filepath.Join(s.Dir, n.Name)
-		n.Dir = h.disk + "/data"
-		n.on = h.machine()
-		n.Join = nil
-
-		for _, other := range s.w.hosts[:shards] {
-			if other != h {
-				n.Join = append(n.Join, other.addr.String()+gossipPort)
-			}
-		}
+		s.onNextHost(n)
 	}
 	s.form(ctx, shards, shards, newer)
 
@@ -103,6 +91,23 @@ func newScene(ctx context.Context, t *testing.T) *scene {
 	s.l.progressed(ctx, 1)
 
 	return s
+}
+
+// onNextHost places a node on the first unused host.
+func (s *scene) onNextHost(n *nodeSpec) {
+	h := s.w.hosts[len(s.nodes)]
+	n.Bind = h.addr.String() + gossipPort
+	n.Data = h.addr.String() + dataPort
+	n.Admin = "unix://" + filepath.Join(s.Dir, n.Name)
+	n.Dir = h.disk + "/data"
+	n.on = h.machine()
+	n.Join = nil
+
+	for _, other := range s.w.hosts[:shards] {
+		if other != h {
+			n.Join = append(n.Join, other.addr.String()+gossipPort)
+		}
+	}
 }
 
 // suffer takes the cluster through one ordeal. Prepare says whom it hits, and how

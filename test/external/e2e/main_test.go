@@ -33,7 +33,8 @@ type nodeSpec struct {
 	Mirrors    int           `json:"mirrors"` // that the kind asks for
 	FenceAfter time.Duration `json:"fence_after"`
 	Failover   time.Duration `json:"failover"`
-	Threads    int           `json:"threads"` // that run at once, 0 for one on each processor
+	Threads    int           `json:"threads"`    // that run at once, 0 for one on each processor
+	Production bool          `json:"production"` // --production --durability async; it needs Dir
 
 	Bind  string `json:"bind"` // "" is a free port of loopback, as the next two
 	Data  string `json:"data"`
@@ -56,6 +57,15 @@ func TestMain(m *testing.M) {
 	os.Exit(0)
 }
 
+// profile returns the settings that the other fields are added to.
+func (s nodeSpec) profile() (node.Config, error) {
+	if !s.Production {
+		return node.Config{}, nil
+	}
+
+	return node.LoadConfig([]string{"--production", "--durability=async", "--data-dir=" + s.Dir, "--cookie-file=" + s.Cookie}, nil, os.Stderr)
+}
+
 // runNode is the whole program of a child.
 func runNode(text string) error {
 	var s nodeSpec
@@ -69,14 +79,29 @@ func runNode(text string) error {
 
 	wire := newChildWire()
 	handler := logger{Handler: slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}), wire: wire}
-	cfg := node.Config{
-		App: "e2e", Release: s.Release, Name: s.Name, CookieFile: s.Cookie, DataDir: s.Dir,
-		Bind: cmp.Or(s.Bind, free), Data: cmp.Or(s.Data, free), Admin: cmp.Or(s.Admin, free), Ops: free, Gateway: free,
-		Join: s.Join, Expect: s.Expect, Shards: s.Shards, FenceAfter: s.FenceAfter, FailoverAfter: s.Failover,
-		BalanceAfter: time.Hour, // what moves, and when, is the test's to say
-		Logger:       slog.New(sabotage.Breakpoint{Handler: handler}),
-		Trace:        wire.trace(),
+
+	cfg, err := s.profile()
+	if err != nil {
+		return err
 	}
+
+	cfg.App = "e2e"
+	cfg.Release = s.Release
+	cfg.Name = s.Name
+	cfg.CookieFile = s.Cookie
+	cfg.DataDir = s.Dir
+	cfg.Bind = cmp.Or(s.Bind, free)
+	cfg.Data = cmp.Or(s.Data, free)
+	cfg.Admin = cmp.Or(s.Admin, free)
+	cfg.Ops = free
+	cfg.Gateway = free
+	cfg.Join = s.Join
+	cfg.Expect = s.Expect
+	cfg.Shards = s.Shards
+	cfg.FenceAfter = s.FenceAfter
+	cfg.FailoverAfter = s.Failover
+	cfg.BalanceAfter = time.Hour // what moves, and when, is the test's to say
+	cfg.Logger, cfg.Trace = slog.New(sabotage.Breakpoint{Handler: handler}), wire.trace()
 
 	if !s.Keeper {
 		cfg.Kinds = []node.Kind{kindOf(s.Release, s.Mirrors)}
