@@ -121,11 +121,12 @@ func strandedShards(t *ownership.Table) []admin.Loss {
 	return list
 }
 
-// reportRestrictions adds a reason to s for each member that is incompatible, runs a rejected release, is low on
+// reportRestrictions adds a reason to s for each member that is incompatible, runs a rejected release, is sick or low on
 // memory or has no working store.
 func reportRestrictions(s *admin.Status, members []membership.Member) {
 	codes := []membership.Code{
 		membership.Incompatible, membership.Rejected, membership.LowOnMemory, membership.StorageFailing, membership.NotDurable,
+		membership.Sick,
 	}
 
 	for i := range members {
