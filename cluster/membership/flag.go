@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 const (
