@@ -269,6 +269,20 @@ func TestPoolBacksOffShortConnections(t *testing.T) {
 	})
 }
 
+func TestPoolRedialsAtOnceAfterAUsefulConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, echo)
+		p, _ := newPool(t, n, rpc.PoolConfig{})
+
+		for range 20 {
+			wantReply(t, ask(t.Context(), p, nodeA, "x"), wire.Reply, "x")
+			time.Sleep(3 * rpc.DefaultMinBackoff) // of the fake clock
+			n.stop(nodeA)
+			synctest.Wait()
+		}
+	})
+}
+
 // A dial that hangs ends with its timeout, and only its own callers wait.
 func TestPoolDialHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
