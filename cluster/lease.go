@@ -48,8 +48,8 @@ func (c *Cluster) holdLease(ctx context.Context) {
 		changed := c.raft.LeaderChanged()
 
 		wait := c.holder.Interval()
-		if !c.lapses(ctx) && (!c.renew(ctx) || !c.Leased()) { // retry soon: a new leader gives shards only to nodes that have renewed with it
-			wait = retry.Next()
+		if !c.lapses(ctx) && (!c.renew(ctx) || !c.Leased()) {
+			wait = retry.Next() // retry soon: a new leader gives shards only to nodes that have renewed with it
 		}
 
 		select {

@@ -1,6 +1,7 @@
 package handoff
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -40,7 +41,7 @@ type confirmWatch struct {
 
 	inquiring bool  // [Config].Blame is running
 	blamed    error // its last result, while confirmations are overdue
-	rerouted  int   // the check that last replaced the connection
+	rerouteAt int   // the check that replaces the connection if they stay overdue, or 0
 }
 
 // overdue is what the checks have observed of the oldest unconfirmed frame.
@@ -101,66 +102,92 @@ func (s *stream) awaitsConfirm() bool {
 func (s *stream) watch() {
 	d, line := s.far.d, s.line.Load()
 
-	every, limit := max(d.cfg.Confirm/confirmChecks, 1), confirmChecks
+	every := max(d.cfg.Confirm/confirmChecks, 1)
+	limits := confirmLimits{late: confirmChecks}
+
 	if d.cfg.Journal != nil { // a confirmation may wait for the mirror's store
-		limit += int(d.cfg.DiskAllowance() / every)
+		limits.late += int(d.cfg.DiskAllowance() / every)
 	}
 
 	var seen receipt
-	if line != nil {
-		seen = line.receipt()
+
+	if d.cfg.Blame != nil && line != nil {
+		seen, limits.patience = line.receipt(), int(maxPatience/every)
 	}
 
 	s.mu.Lock()
 
+	var next confirmAction
+
 	w := &s.confirms
-	if w.watched = s.err == nil && len(w.owed) > 0; !w.watched {
-		w.blamed = nil
-		s.mu.Unlock()
+	w.watched = s.err == nil && len(w.owed) > 0
 
-		return
+	if w.watched {
+		next = w.decide(s.written.Load(), seen, limits)
+	} else {
+		w.blamed, w.rerouteAt = nil, 0
 	}
 
-	age, stuck := w.check(s.written.Load(), seen)
-	patient := d.cfg.Blame != nil && line != nil
-
-	var late error
-
-	switch {
-	case stuck >= limit && (!patient || stuck >= limit+int(maxPatience/every)):
-		late = errLate
-	case stuck >= limit && w.oldest.pings != 0 && seen.pings >= w.oldest.pings+withheldPings:
-		late = errWithheld
-	case age >= limit:
-		late = w.blamed
-	}
-
-	inquire := patient && late == nil && age >= limit-confirmChecks+blameChecks && !w.inquiring
-	reroute := patient && late == nil && age >= limit && w.checks-w.rerouted >= rerouteChecks && w.oldest.pings == 0
-
-	w.inquiring = w.inquiring || inquire
-	if age < limit-confirmChecks+blameChecks {
-		w.blamed, w.rerouted = nil, w.checks
-	} else if reroute {
-		w.rerouted = w.checks + int(maxPatience/every)
-	}
-
-	if late == nil {
+	if w.watched && next.drop == nil {
 		time.AfterFunc(every, s.watch)
 	}
 
 	s.mu.Unlock()
 
-	switch {
-	case late != nil:
-		d.mirrorLost(s.far.peer, late)
-	case reroute:
+	if next.drop != nil {
+		d.mirrorLost(s.far.peer, next.drop)
+	}
+
+	if next.reroute {
 		line.reroute()
 	}
 
-	if inquire {
+	if next.inquire {
 		d.spawn(s.inquire)
 	}
+}
+
+// confirmLimits are numbers of checks.
+type confirmLimits struct {
+	late     int
+	patience int // the further wait for a mirror that is not known to be at fault
+}
+
+// A confirmAction is what follows from one check.
+type confirmAction struct {
+	drop             error // why the mirror ends
+	inquire, reroute bool
+}
+
+// decide makes one check.
+func (w *confirmWatch) decide(written uint64, seen receipt, limits confirmLimits) confirmAction {
+	age, stuck := w.check(written, seen)
+	received := w.oldest.pings != 0
+
+	switch {
+	case age < limits.late-confirmChecks+blameChecks:
+		w.blamed, w.rerouteAt = nil, 0
+
+		return confirmAction{}
+	case stuck >= limits.late+limits.patience:
+		return confirmAction{drop: errLate}
+	case limits.patience == 0:
+		return confirmAction{}
+	case stuck >= limits.late && received && seen.pings >= w.oldest.pings+withheldPings:
+		return confirmAction{drop: errWithheld}
+	case age >= limits.late && w.blamed != nil:
+		return confirmAction{drop: w.blamed}
+	}
+
+	w.rerouteAt = cmp.Or(w.rerouteAt, w.checks+rerouteChecks)
+	next := confirmAction{inquire: !w.inquiring, reroute: w.checks >= w.rerouteAt && age >= limits.late && !received}
+	w.inquiring = true
+
+	if next.reroute {
+		w.rerouteAt = w.checks + limits.patience
+	}
+
+	return next
 }
 
 // check counts one check. It returns for how many checks the oldest frame has waited, and for how many of them it has been the

@@ -198,13 +198,7 @@ func (l *resumableConn) Read(b []byte) (int, error) {
 
 		conn, err := l.conn, l.err
 		if now := time.Now(); conn != nil && !l.retired && now.Sub(l.heard) > l.silence/8 {
-			l.heard = now
-			_ = conn.SetReadDeadline(now.Add(l.silence))
-
-			if l.greeted {
-				l.heard = time.Time{}
-				_ = conn.SetReadDeadline(now.Add(max(l.silence, l.greeting)))
-			}
+			_ = conn.SetReadDeadline(l.nextDeadline(now))
 		}
 
 		l.mu.Unlock()
@@ -234,6 +228,17 @@ func (l *resumableConn) Read(b []byte) (int, error) {
 
 		l.lose(conn, err)
 	}
+}
+
+// nextDeadline returns until when the reader waits for data. The caller holds l.mu.
+func (l *resumableConn) nextDeadline(now time.Time) time.Time {
+	if l.greeted {
+		return now.Add(max(l.silence, l.greeting))
+	}
+
+	l.heard = now
+
+	return now.Add(l.silence)
 }
 
 // Write implements [io.Writer]. It returns when a connection has taken b, and waits
@@ -378,7 +383,8 @@ func (l *resumableConn) resume() error {
 		l.heard, l.greeted = time.Time{}, true
 		l.sent.Discard(position)
 
-		if l.retired = l.offered != nil; l.retired { // the source has already opened a newer connection
+		if l.offered != nil { // the source has already opened a newer connection
+			l.retired = true
 			_ = conn.SetReadDeadline(time.Now().Add(readOut))
 		}
 	} else if l.err == nil {

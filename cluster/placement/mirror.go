@@ -121,7 +121,7 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 
 	active := inTransition(t)
 	current, release := t.Members[s.Mirror.Node], t.Members[s.Owner].Release
-	usable := s.Mirror.Session != 0 && receives(&current) && !current.Suspended && t.Profiles[current.Node].Sick == ""
+	usable := hasUsableMirror(t, s)
 
 	if former := bakeMirrorRelease(t, s); former != "" {
 		release = former // a rollback, or a crash of the new release, needs the mirror on the old one
@@ -171,6 +171,13 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	}
 
 	return load.least(s.Owner, prefer(Farthest(t, s.Owner, others), ofRelease))
+}
+
+// hasUsableMirror reports whether a shard has a mirror on a node that is neither leaving nor unwell.
+func hasUsableMirror(t *ownership.Table, s *ownership.Shard) bool {
+	m := t.Members[s.Mirror.Node]
+
+	return s.Mirror.Session != 0 && receives(&m) && !m.Suspended && t.Profiles[m.Node].Sick == ""
 }
 
 // prefer narrows hosts, in place, to those that match, if any does.

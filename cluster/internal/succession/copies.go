@@ -162,7 +162,8 @@ func (d *decider) behind(o *orphan) (keeper segue.NodeID, kept coverage.Standing
 		m, known := d.t.Members[id], d.ev.Members[id]
 
 		if s := known.Offer.Standings[o.id]; s.Behind && d.t.Serves(id, m.Inc) && !m.Draining && (!found || s.Better(kept)) {
-			keeper, kept, found = id, s, true
+			keeper, kept = id, s
+			found = true
 		}
 	}
 

@@ -38,7 +38,8 @@ func (r *Replica) staysBehind() bool {
 
 func (r *Replica) fallBehind(out *Effects) {
 	if !r.behind {
-		r.behind, r.linked, r.silent = true, false, true
+		r.behind = true
+		r.linked, r.silent = false, true
 		r.stopLateForwarding(out)
 	}
 

@@ -52,7 +52,8 @@ func onWard(t *testing.T, name, flags string, test func(*ward)) {
 
 			nodes := slices.Clone(w.Nodes())
 			i := slices.IndexFunc(nodes, func(n *testcluster.Node) bool { return n.Name().String() == status.Leader })
-			w.leader, w.second, w.third = nodes[i], nodes[(i+1)%3], nodes[(i+2)%3]
+			w.leader = nodes[i]
+			w.second, w.third = nodes[(i+1)%3], nodes[(i+2)%3]
 
 			test(w)
 		})

@@ -204,8 +204,10 @@ func (s *Service) condition() Condition {
 	c := Condition{Sick: s.sickness.Load() != nil}
 
 	if s.Store != nil {
-		var fault error
-		if c.StoreLag, fault = s.Store(); fault != nil {
+		lag, fault := s.Store()
+		c.StoreLag = lag
+
+		if fault != nil {
 			c.StoreFault = fault.Error()
 		}
 	}

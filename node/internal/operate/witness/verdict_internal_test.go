@@ -93,7 +93,8 @@ func TestOnePauseIsNoSicknessButARecurringOneIs(t *testing.T) {
 		t.Error("a single examination suffices")
 	}
 
-	if h = h.add(false, nil).add(false, nil).add(true, paused); !h.suffices() {
+	h = h.add(false, nil).add(false, nil).add(true, paused)
+	if !h.suffices() {
 		t.Errorf("history = %v after a second pause; want it to suffice", time.Duration(h))
 	}
 
