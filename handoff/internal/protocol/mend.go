@@ -1,8 +1,11 @@
 package protocol
 
 import (
+	"cmp"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // The journal replaces a damaged stored record from memory or from the other copy. This file has what it needs of the
@@ -12,6 +15,8 @@ import (
 type Held struct {
 	Known bool // the replica has the process, perhaps only as ended or lost
 	Ver   uint64
+	// Twin is the node with the shard's other copy: the owner, the mirror, or a former mirror that may have kept it.
+	Twin view.Peer
 
 	Passive bool
 	Fetch   uint64 // the Turn of its pending [Fetch], or 0
@@ -24,10 +29,22 @@ type Held struct {
 	Table     []record.Entry
 }
 
+// trackTwin remembers an owner's last mirror. A copy that is behind still has each process that was not written since.
+func (r *Replica) trackTwin(former *view.View) {
+	if v := &r.view; v.Owner != former.Owner || (v.MirrorSession != former.MirrorSession && v.MirrorSession != 0) {
+		r.disk.twin = v.Mirror
+	}
+}
+
 // Holding describes the replica's copy of a process.
 func Holding(r *Replica, addr segue.Address, now int64) Held {
+	twin := r.view.Owner
+	if r.owner() {
+		twin = cmp.Or(r.view.Mirror, r.disk.twin)
+	}
+
 	if e, ok := r.dir.passive.Get(addr); ok {
-		return Held{Known: true, Ver: e.ver, Passive: true}
+		return Held{Known: true, Ver: e.ver, Twin: twin, Passive: true}
 	}
 
 	p := r.find(addr)
@@ -35,7 +52,7 @@ func Holding(r *Replica, addr segue.Address, now int64) Held {
 		return Held{}
 	}
 
-	h := Held{Known: true, Ver: p.ver, Passive: p.disk&passive != 0, Stateless: p.lost || r.durability(p) == Volatile}
+	h := Held{Known: true, Ver: p.ver, Twin: twin, Passive: p.disk&passive != 0, Stateless: p.lost || r.durability(p) == Volatile}
 	if p.work == workFetch {
 		h.Fetch = p.turn
 	}

@@ -323,6 +323,10 @@ func (r *Replica) discard(p *process) {
 		r.write(Write{Op: WriteDelete, Process: p.addr, Trim: p.disk&chained != 0})
 	}
 
+	if p.ver > 0 && !r.mirror.inSync() { // a new process at this address would repeat the versions that the twin has
+		r.disk.twin = view.Peer{}
+	}
+
 	r.delist(p.addr)
 	delete(r.disk.unstored, p.addr)
 }

@@ -243,6 +243,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	r.before = precedent{mirror: former.Mirror, lost: former.Lost, index: index, unaccepted: former.Unaccepted}
 	r.track(&former)
 	r.trackMirror()
+	r.trackTwin(&former)
 	probeApplied(r, &former)
 
 	if former.Owner != v.Owner { // if processes came with the shard, the cluster already knows that it is in use

@@ -24,6 +24,7 @@ type storedCopy struct {
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none
 	former  view.Peer     // the previous owner
+	twin    view.Peer     // owner: see [Replica.trackTwin]
 	apart   segue.Address // the only process, if the shard is a quarantined one
 
 	complete    bool // the store has, or is about to get, [MarkerComplete]

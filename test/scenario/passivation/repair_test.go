@@ -10,6 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
+	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 func (w *world) damage(name string, i int) {
@@ -74,6 +76,31 @@ func TestFetchRepairsFromTheOtherCopy(t *testing.T) {
 
 		w.Kill(b)
 		w.Advance(time.Second)
+	})
+}
+
+func TestFetchRepairsFromAMirrorThatIsBehind(t *testing.T) {
+	in(t, false, func(w *world) {
+		a, b := w.Start(w.config("a", "1.0.0", node.Mirrors(1))), w.Start(w.config("b", "1.1.0", node.Mirrors(1)))
+		w.depositAll(a, "first", 1)
+		w.awaitPassive(b, jars)
+		w.awaitPassive(a, jars)
+
+		w.disk("b").Inject(memstore.Faults{Write: store.ErrFull})
+
+		for i := 1; i < jars; i++ {
+			_, err := node.Call[contents](w.Context(), a.Node, jar(i), deposit{})
+			w.check(err)
+		}
+
+		if status, err := w.Admin().Status(w.Context()); err != nil || status.Shards.Mirrored > 0 {
+			w.Fatalf("status = %+v, %v, want no mirror", status, err)
+		}
+
+		w.damage("a", 0)
+		w.wantFirstDeposit(a)
+		w.disk("b").Inject(memstore.Faults{})
+		w.Advance(10 * time.Second)
 	})
 }
 

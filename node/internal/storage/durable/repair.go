@@ -96,21 +96,19 @@ func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queu
 
 // repairFromTwin queues the repair of a process from the shard's mirror or owner. It reports false if no copy is left.
 func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr segue.Address) (found bool, err error) {
-	var (
-		before handoff.Held
-		twin   handoff.Peer
-	)
+	var before handoff.Held
 
 	d := w.Lifecycle.Driver()
 	d.Holding(shard, addr, func(r *handoff.Replica, h *handoff.Held) {
-		if v := r.View(); v.Owner == d.Self() {
-			before, twin = *h, v.Mirror
-		} else if !w.shared() { // only the owner writes to a shared store
-			before, twin = *h, v.Owner
+		if r.View().Owner == d.Self() || !w.shared() { // only the owner writes to a shared store
+			before = *h
 		}
 	})
 
-	if !before.Known || twin == (handoff.Peer{}) {
+	twin, live := before.Twin, false
+	w.Cluster.Table(func(t *ownership.Table) { live = t.Live(twin.Node, twin.Inc) })
+
+	if !live {
 		return false, nil
 	}
 

@@ -102,10 +102,13 @@ func (w *Writer) liveCopy(ctx context.Context, q *TwinRequest, addr segue.Addres
 		held  handoff.Held
 		entry []byte
 		owns  bool
+		stale bool // the copy gets no more updates
 	)
 
 	w.Lifecycle.Driver().Holding(q.Shard, addr, func(r *handoff.Replica, h *handoff.Held) {
 		held, owns = *h, r.View().Owner.Node == w.Cluster.ID()
+		stale = h.Ver < q.Ver && !owns && r.View().Mirror.Node != w.Cluster.ID()
+
 		if h.Encodable && h.Ver >= q.Ver {
 			entry, _ = w.snapshotOf(q.Shard, addr, h, reader) // after a failure, the store may have it
 		}
@@ -114,14 +117,16 @@ func (w *Writer) liveCopy(ctx context.Context, q *TwinRequest, addr segue.Addres
 	switch {
 	case entry != nil:
 		return &TwinResponse{Found: true, Value: entry}, nil
-	case !held.Known, held.Stateless, owns && w.Host.Converts(addr.Kind, reader): // an older mirror cannot read the stored record
+	case !held.Known, held.Stateless, stale, owns && w.Host.Converts(addr.Kind, reader): // an older mirror cannot read the stored record
 		return &TwinResponse{}, nil
 	case held.Ver < q.Ver:
 		return nil, fmt.Errorf("%s has version %d, not %d: %w", addr, held.Ver, q.Ver, segue.ErrRetry)
 	}
 
-	if err := w.Flush(ctx); err != nil {
-		return nil, err
+	if !held.Passive || held.Fetch != 0 { // otherwise its writes are synced
+		if err := w.Flush(ctx); err != nil {
+			return nil, err
+		}
 	}
 
 	a, err := w.storedCopy(ctx, q, addr)
