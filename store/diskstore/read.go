@@ -97,6 +97,23 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 	return page, err
 }
 
+// Verify checks all records of a shard without copying them. It fails like [Store.Scan].
+func (s *Store) Verify(ctx context.Context, shard segue.ShardID) error {
+	return s.read(ctx, func(v snapshot) (damage error) {
+		from, to := storedRange(shard, nil, nil)
+
+		err := v.each(from, to, func(key, sealed []byte) bool {
+			if _, ok := unseal(key, sealed); !ok {
+				damage = &store.DamagedError{Shard: shard, Key: bytes.Clone(key[shardSize:])}
+			}
+
+			return damage == nil
+		})
+
+		return cmp.Or(err, damage)
+	})
+}
+
 func scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) error {
 	start, end := q.Bounds()
 	from, to := storedRange(shard, start, end)

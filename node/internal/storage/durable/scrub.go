@@ -319,6 +319,10 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
+
+		if !holed && w.file() != nil && w.file().Verify(ctx, shard) == nil { // much faster than a scan, and each swap waits for it
+			return nil, nil
+		}
 	}
 
 	err := w.scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), MaxBytes: scrubStep}, func(p *storedProcess) error {
