@@ -170,7 +170,8 @@ func (r *rebuild) run(ctx context.Context, mark Marker) (err error) {
 
 	r.db, err = open(tmp, Options{MaxBytes: r.maxBytes}, &r.file)
 	if err == nil {
-		if err = guarded(func() error { return r.fill(ctx, mark) }); err == nil {
+		err = guarded(func() error { return r.fill(ctx, mark) })
+		if err == nil {
 			err = r.replace(tmp)
 		}
 
@@ -194,7 +195,8 @@ func (r *rebuild) fill(ctx context.Context, mark Marker) error {
 		defer f.Close()
 
 		s.file = f
-		if s.size, err = f.Seek(0, io.SeekEnd); err != nil {
+		s.size, err = f.Seek(0, io.SeekEnd)
+		if err != nil {
 			return err
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -343,7 +345,8 @@ func (r *rebuild) replace(tmp string) error {
 		return err
 	}
 
-	if err = os.Rename(tmp, r.path); err == nil {
+	err = os.Rename(tmp, r.path)
+	if err == nil {
 		err = syncDir(r.path)
 	}
 

@@ -95,7 +95,9 @@ func TestRebuildAccountsForEveryRecord(t *testing.T) {
 		zeroPage(t, path, at)
 		check(t, s.Rebuild(t.Context(), markInto(&running)))
 
-		if wantAccounted(t, s, ops, &running); running.Stale {
+		wantAccounted(t, s, ops, &running)
+
+		if running.Stale {
 			t.Errorf("an open store lost its last commit with the page at %d", at)
 		}
 

@@ -58,7 +58,8 @@ func Holding(r *Replica, addr segue.Address, now int64) Held {
 	}
 
 	if p.exists && !h.Passive && p.turn == 0 && !p.pinned(pinFault) {
-		h.Encodable, h.Record, h.Table = true, p.newest(), p.table.WithLog(now)
+		h.Encodable = true
+		h.Record, h.Table = p.newest(), p.table.WithLog(now)
 	}
 
 	return h

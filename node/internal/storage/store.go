@@ -49,7 +49,8 @@ func (s *Subsystem) openStore(cfg *Config, c *core.Subsystem) (target store.Stor
 
 		// Without mirrors, only the original files can have the missing writes, so the node does not start.
 		s.file, err = diskstore.Open(path, diskstore.Options{})
-		if s.recovered = errors.Is(err, store.ErrDamaged) && hasMirrors(c.Kinds); s.recovered {
+		s.recovered = errors.Is(err, store.ErrDamaged) && hasMirrors(c.Kinds)
+		if s.recovered {
 			s.file, err = durable.Recover(context.Background(), path, c.Log, err) //nolint:forbidigo // New has no context
 		}
 

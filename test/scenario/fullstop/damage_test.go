@@ -77,11 +77,12 @@ func (s *site) restart(meanwhile func()) {
 	s.WaitReady(nodesOf(s.machines)...)
 }
 
-func keyOf(i int) string { return "p" + addressOf(i).String() + "\x00" }
+// firstKey is the key of the first journal in a store.
+const firstKey = "pjournal/0\x00"
 
 func TestBrokenStoreAtAStart(t *testing.T) {
 	damages := map[string]func(s *site, m *machine){
-		"a process":        func(s *site, m *machine) { s.zeroPagesWith(m, keyOf(0)) },
+		"a process":        func(s *site, m *machine) { s.zeroPagesWith(m, firstKey) },
 		"all processes":    func(s *site, m *machine) { s.zeroPagesWith(m, "pjournal/") },
 		"the registration": func(s *site, m *machine) { s.zeroPagesWith(m, "\x80\x00\x00\x00n") },
 		"the root":         func(s *site, m *machine) { s.zeroPagesWith(m, "records") },
@@ -176,8 +177,8 @@ func TestDamagedPageWithoutAMirrorIsALoss(t *testing.T) {
 
 		owner, mirror := s.holders(0)
 		s.restart(func() {
-			s.zeroPagesWith(owner, keyOf(0))
-			s.zeroPagesWith(mirror, keyOf(0))
+			s.zeroPagesWith(owner, firstKey)
+			s.zeroPagesWith(mirror, firstKey)
 		})
 
 		if got, err := s.read(addressOf(0).String()); segue.CodeOf(err) != segue.ErrProcessLost.Code() {
@@ -222,7 +223,7 @@ func TestDamagedRecordAtAStart(t *testing.T) {
 
 				owner, _ := s.holders(0)
 				s.restart(func() {
-					if !owner.store.Damage(segue.ShardOf(addressOf(0), shards), []byte(keyOf(0))) {
+					if !owner.store.Damage(segue.ShardOf(addressOf(0), shards), []byte(firstKey)) {
 						s.t.Fatal("no record to damage")
 					}
 				})

@@ -137,7 +137,9 @@ func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Con
 
 		err := w.attempt(ctx, size, call)
 		if broken(err) {
-			if w.rebuilds.wanted.Store(w.rebuilds.done.Load() + 1); w.rebuildIfDue(ctx) {
+			w.rebuilds.wanted.Store(w.rebuilds.done.Load() + 1)
+
+			if w.rebuildIfDue(ctx) {
 				continue
 			}
 		}

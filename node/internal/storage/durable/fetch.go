@@ -91,8 +91,10 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 
 	if damage != nil || found.Gap {
 		var repaired bool
-		if repaired, err = w.repairFromTwin(ctx, request.Shard, request.Process); repaired {
-			if err = w.flushBounded(ctx); err == nil {
+		repaired, err = w.repairFromTwin(ctx, request.Shard, request.Process)
+		if repaired {
+			err = w.flushBounded(ctx)
+			if err == nil {
 				found, damage, err = f.readProcess(ctx, request)
 			}
 		}

@@ -80,9 +80,11 @@ func (w *Writer) readRepaired(ctx context.Context, write *handoff.Write) (l *han
 		return err
 	}
 
-	if err = w.readRebuilding(ctx, read); err == nil && (damage.holed || len(damage.processes) > 0) {
+	err = w.readRebuilding(ctx, read)
+	if err == nil && (damage.holed || len(damage.processes) > 0) {
 		var written bool
-		if written, err = w.repairLoad(ctx, write, l, damage); written && err == nil {
+		written, err = w.repairLoad(ctx, write, l, damage)
+		if written && err == nil {
 			err = read()
 		}
 	}
@@ -96,7 +98,8 @@ func (w *Writer) readRepaired(ctx context.Context, write *handoff.Write) (l *han
 	}
 
 	for addr, cause := range damage.processes {
-		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost", "shard", write.Home, "process", addr.String(), "err", cause)
+		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
+			"shard", write.Home, "process", addr.String(), "err", cause)
 		w.health.setDamaged(addr, write.Home)
 	}
 

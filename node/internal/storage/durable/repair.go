@@ -86,7 +86,8 @@ func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queu
 			entry, _ = w.snapshotOf(shard, addr, h, d.Self()) // after a failure, the twin may have it
 		}
 
-		if queued = entry != nil; queued {
+		queued = entry != nil
+		if queued {
 			w.putRepair(r, shard, addr, h.Ver, entry)
 		}
 	})
@@ -132,7 +133,8 @@ func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr s
 			appended := h.Passive && h.Fetch != 0 && h.Fetch == before.Fetch && h.Ver > chain.Ver
 			behind = h.Known && h.Ver < chain.Ver
 
-			if found = h.Known && (h.Ver == chain.Ver || appended); found {
+			found = h.Known && (h.Ver == chain.Ver || appended)
+			if found {
 				w.putRepair(r, shard, addr, chain.Ver, a.Value)
 			}
 		})

@@ -120,7 +120,8 @@ func (w *Writer) Scrub(ctx context.Context) {
 func (w *Writer) scrubAll(ctx context.Context) {
 	read := 0
 	pace := func(bytes int) {
-		if read += bytes; read >= scrubStep {
+		read += bytes
+		if read >= scrubStep {
 			clock.Pause(ctx, time.Duration(read)*time.Second/scrubRate)
 			read = 0
 		}
@@ -240,7 +241,8 @@ func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(
 	rebuilt := w.rebuilds.done.Load()
 
 	err := w.readRebuilding(ctx, func() (err error) {
-		if _, holed, err = w.marker(ctx, shard); err == nil {
+		_, holed, err = w.marker(ctx, shard)
+		if err == nil {
 			damaged, err = w.findDamaged(ctx, shard, holed, pace)
 		}
 
@@ -331,7 +333,9 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 			_, damage = w.revive(p)
 		}
 
-		if delete(found, p.addr); damage != nil && !errors.Is(damage, handoff.ErrEntryFormat) {
+		delete(found, p.addr)
+
+		if damage != nil && !errors.Is(damage, handoff.ErrEntryFormat) {
 			found[p.addr] = true
 		}
 

@@ -77,7 +77,8 @@ func (s *layouts) plan(j *job, budget int64) {
 
 	s.bytes += int64(cap(j.Data) - cap(l.entry))
 	l.written = j.queued
-	j.whole, l.entry, j.Data = j.Data, j.Data, l.entry
+	j.whole = j.Data
+	l.entry, j.Data = j.Data, l.entry
 }
 
 // unsplit makes the jobs independent of the parts that the store had when they were planned.

@@ -146,7 +146,9 @@ func (w *Writer) snapshotOf(shard segue.ShardID, addr segue.Address, h *handoff.
 		return nil, err
 	}
 
-	table, now, made := h.Table, w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
+	now, made := w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
+
+	table := h.Table
 	if reader.Node != w.Cluster.ID() {
 		table = w.Images.AdaptStoredReplies(reader, addr, table)
 	}
@@ -178,7 +180,8 @@ func (w *Writer) formerCopy(ctx context.Context, q *TwinRequest, addr segue.Addr
 		return nil, err
 	}
 
-	if _, a.Unsynced, err = w.lookup(ctx, q.Shard, unsyncedKey); err != nil {
+	_, a.Unsynced, err = w.lookup(ctx, q.Shard, unsyncedKey)
+	if err != nil {
 		return nil, err
 	}
 
@@ -203,7 +206,8 @@ func (w *Writer) storedCopy(ctx context.Context, q *TwinRequest, addr segue.Addr
 				record, _, err = w.Images.Assemble(chain, chunks)
 			}
 
-			if a.Found = err == nil && chain.Ver >= q.Ver; a.Found {
+			a.Found = err == nil && chain.Ver >= q.Ver
+			if a.Found {
 				a.Value = chain.Snapshot(record)
 			}
 
