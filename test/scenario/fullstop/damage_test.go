@@ -39,6 +39,7 @@ func (s *site) overwrite(m *machine, offset int, data []byte) {
 // zeroPagesWith destroys each page of a machine's store.db that has a text.
 func (s *site) zeroPagesWith(m *machine, text string) {
 	s.t.Helper()
+	synctest.Wait() // a commit would move the text to another page
 
 	content, err := os.ReadFile(s.storeFile(m))
 	s.check(err)

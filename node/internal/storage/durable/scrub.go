@@ -127,6 +127,7 @@ func (w *Writer) scrubAll(ctx context.Context) {
 		}
 	}
 
+	rebuilt := w.rebuilds.done.Load()
 	intact := w.readRebuilding(ctx, func() error { return w.checkMeta(ctx) }) == nil
 
 	for shard := range segue.ShardID(w.Cluster.Shards()) {
@@ -137,7 +138,7 @@ func (w *Writer) scrubAll(ctx context.Context) {
 		}
 	}
 
-	if intact {
+	if intact && w.rebuilds.done.Load() == rebuilt {
 		w.deleteSetAside(ctx)
 	}
 }
