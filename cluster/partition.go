@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -38,38 +40,44 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 	return true
 }
 
-// resignIfUnfit transfers leadership if this leader is partially partitioned or sick.
+// resignIfUnfit transfers leadership if this leader is partially partitioned, or if it is sick and another voter is known not to be.
 func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	c := w.c
+	if (!partitioned && !c.profiles.sick.Load()) || time.Since(w.handed) <= handOverEvery {
+		return
+	}
+
+	heirs := slices.DeleteFunc(voterIDs(c.raft), func(id segue.NodeID) bool {
+		m := c.record(id)
+		reported := c.profiles.of(&m)
+
+		return id == c.id || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
+	})
 
 	switch {
-	case time.Since(w.handed) <= handOverEvery:
-		return
 	case partitioned:
 		c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
-	case c.profiles.sick.Load() && len(voterIDs(c.raft)) > 1:
+	case len(heirs) > 0:
 		c.cfg.Logger.WarnContext(ctx, "this node is sick; transferring leadership")
 	default:
 		return
 	}
 
 	w.handed = time.Now()
-	c.handOver(ctx)
+	c.handOver(ctx, heirs)
 }
 
-// handOver transfers leadership to another voter.
-func (c *Cluster) handOver(ctx context.Context) {
+// handOver transfers leadership to the first of some voters that takes it.
+func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) {
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
 
-	servers, _, err := c.raft.Servers()
+	var err error
 
-	for _, s := range servers {
-		if s.Voter && s.ID != c.id {
-			err = c.raft.TransferTo(ctx, s.ID)
-			if err == nil {
-				return
-			}
+	for _, id := range heirs {
+		err = c.raft.TransferTo(ctx, id)
+		if err == nil {
+			return
 		}
 	}
 

@@ -143,14 +143,33 @@ func (w *ward) expectMirroredWithout(sick, via *testcluster.Node) {
 	}
 }
 
-func (w *ward) expectNoEvent(types ...string) {
+func (w *ward) events(types ...string) (texts []string) {
 	w.t.Helper()
 
 	must(w.t, w.leader.Admin().Events(w.t.Context(), admin.EventFilter{Types: types}, func(e admin.Event) error {
-		w.t.Errorf("unexpected event: %s", e.Text)
+		texts = append(texts, e.Text)
 
 		return nil
 	}))
+
+	return texts
+}
+
+func (w *ward) expectNoEvent(types ...string) {
+	w.t.Helper()
+
+	if texts := w.events(types...); len(texts) > 0 {
+		w.t.Errorf("unexpected events: %q", texts)
+	}
+}
+
+// writeNewKeys makes every store write. A failing one refuses.
+func (w *ward) writeNewKeys() {
+	for key := range keys {
+		if _, err := w.call("cart", key+keys, "add"); err != nil && !errors.Is(err, segue.ErrStorage) {
+			w.t.Error(err)
+		}
+	}
 }
 
 func TestMachineThatSlowsAndThenDiesLosesNothing(t *testing.T) {
@@ -186,13 +205,7 @@ func TestSickNodeYieldsUntilItRecovers(t *testing.T) {
 			disk := w.disks[w.configs[w.second].Name]
 			disk.Inject(memstore.Faults{Write: store.ErrUnavailable})
 
-			// Writes are refused until the mirrors have taken over.
-			for key := range keys {
-				if _, err := w.call("cart", key+keys, "add"); err != nil && !errors.Is(err, segue.ErrStorage) {
-					w.t.Error(err)
-				}
-			}
-
+			w.writeNewKeys()
 			w.Advance(15 * time.Second)
 
 			return func() { disk.Inject(memstore.Faults{}) }
@@ -331,4 +344,26 @@ func TestMirrorThatFellBehindServesForALostOwner(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The stores of all voters fail, and the operator adds healthy nodes.
+func TestSickVotersDoNotPassLeadershipAround(t *testing.T) {
+	t.Parallel()
+
+	onWard(t, "three", guideFlags, func(w *ward) {
+		for _, disk := range w.disks {
+			disk.Inject(memstore.Faults{Write: store.ErrUnavailable})
+			defer disk.Inject(memstore.Faults{})
+		}
+
+		w.writeNewKeys()
+
+		w.machines, w.release = "def", "1.0.0"
+		w.deploy("more", 0)
+		w.Advance(30 * time.Second)
+
+		if elections := w.events("leader.elected"); len(elections) > 4 {
+			w.t.Errorf("%d elections, want a few", len(elections))
+		}
+	})
 }
