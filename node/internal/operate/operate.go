@@ -279,7 +279,14 @@ func newWitness(b Below, slow *slowness.Monitor) *witness.Service {
 	}
 
 	if w := b.Storage.Writer; w != nil && !w.Store.Shared() {
-		service.Store = func() (time.Duration, error) { return w.Lag(), cmp.Or(w.Fault(), w.Reserve.AdmitShard()) }
+		service.Store = func() witness.Condition {
+			condition := witness.Condition{Stores: true, StoreLag: w.Lag(), LastCommit: w.LastCommit()}
+			if err := cmp.Or(w.Fault(), w.Reserve.AdmitShard()); err != nil {
+				condition.StoreFault = err.Error()
+			}
+
+			return condition
+		}
 	}
 
 	witness.OpTestify.Handle(c.Mux, service.Serve)

@@ -245,6 +245,29 @@ func TestSlownessEverywhereChangesNothing(t *testing.T) {
 		w.expectAllWrites(w.third)
 		w.expectNoEvent("shard.taken_over", "shard.unmirrored")
 	})
+
+	// The stores that no write reaches have no lag, although they are just as slow.
+	hot := setup{flags: "--production --durability sync --fence-after 30s", machines: "abcde"}
+	slow := &disk{}
+	hot.adjust = func(_ *site, cfg *node.Config) { cfg.Store = storeOnDisk{memstore.New(memstore.Config{}).Open(), slow} }
+
+	t.Run("stores", func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) {
+			w := &ward{site: open(t, hot)}
+			w.leader = w.Node(0)
+
+			slow.sync.Store(int64(4 * time.Second))
+
+			for range 12 {
+				_, err := w.call("cart", 0, "add")
+				must(t, err)
+			}
+
+			slow.sync.Store(0)
+			w.expectNoEvent("shard.taken_over", "shard.unmirrored")
+		})
+	})
 }
 
 // Neither end of a single bad link is known to be at fault, so neither may go on alone.

@@ -45,8 +45,8 @@ const OpTestify = peer.Op[Question, Testimony](peer.MethodTestify)
 type Service struct {
 	Cluster *cluster.Cluster
 	Peers   *peer.Client
-	Store   func() (lag time.Duration, fault error) // of the embedded store; nil without one
-	Trips   func() map[segue.NodeID]time.Duration   // the latest round trips to other nodes
+	Store   func() Condition                      // describes the embedded store; nil without one
+	Trips   func() map[segue.NodeID]time.Duration // the latest round trips to other nodes
 	Log     *slog.Logger
 
 	suspected atomic.Bool // a mirror was late since the last examination
@@ -200,17 +200,12 @@ func (s *Service) hear(ctx context.Context, witness segue.NodeID, suspect handof
 	return h
 }
 
-func (s *Service) condition() Condition {
-	c := Condition{Sick: s.sickness.Load() != nil}
-
+func (s *Service) condition() (c Condition) {
 	if s.Store != nil {
-		lag, fault := s.Store()
-		c.StoreLag = lag
-
-		if fault != nil {
-			c.StoreFault = fault.Error()
-		}
+		c = s.Store()
 	}
+
+	c.Sick = s.sickness.Load() != nil
 
 	return c
 }

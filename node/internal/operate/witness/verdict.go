@@ -24,6 +24,9 @@ type Condition struct {
 	StoreFault string        `msgpack:"f,omitempty"` // why its embedded store takes no writes
 	StoreLag   time.Duration `msgpack:"l,omitempty"`
 	Sick       bool          `msgpack:"s,omitempty"`
+
+	Stores     bool          `msgpack:"e,omitempty"` // it has an embedded store
+	LastCommit time.Duration `msgpack:"c,omitempty"` // how long that took, or 0 if the store has been idle
 }
 
 // A Testimony is the answer of a witness. It is part of the wire format.
@@ -55,16 +58,20 @@ func diagnose(own Condition, hearings []hearing) string {
 
 		return t != nil && t.Reached && t.Took*contrast <= sickTrip && !t.Own.Sick && t.Own.StoreFault == ""
 	}
-	most := func(match func(hearing) bool) bool {
-		others := slices.DeleteFunc(slices.Clone(hearings), match)
-
-		return 2*len(others) < len(hearings)
+	keepsUp := func(h hearing) bool {
+		return healthy(h) && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
 	}
 
+	// A witness without a store says nothing about disks, and an idle store nothing about their speed.
+	storing := slices.DeleteFunc(slices.Clone(hearings), func(h hearing) bool { return h.testimony != nil && !h.testimony.Own.Stores })
+	writing := slices.DeleteFunc(slices.Clone(storing), func(h hearing) bool {
+		return h.testimony != nil && h.testimony.Own.LastCommit == 0 && h.testimony.Own.StoreLag*contrast <= sickLag
+	})
+
 	switch {
-	case own.StoreFault != "" && most(healthy):
+	case own.StoreFault != "" && most(storing, healthy):
 		return own.StoreFault
-	case own.StoreLag >= sickLag && most(func(h hearing) bool { return healthy(h) && h.testimony.Own.StoreLag*contrast <= sickLag }):
+	case own.StoreLag >= sickLag && most(writing, keepsUp):
 		return fmt.Sprintf("its store has not synced a write for %v, while those of other nodes keep up", sickLag)
 	case slices.ContainsFunc(hearings, func(h hearing) bool { return h.trip < sickTrip }):
 	case slices.ContainsFunc(hearings, healthy):
@@ -72,6 +79,11 @@ func diagnose(own Condition, hearings []hearing) string {
 	}
 
 	return ""
+}
+
+// most reports whether more than half of the hearings match.
+func most(hearings []hearing, match func(hearing) bool) bool {
+	return 2*len(slices.DeleteFunc(slices.Clone(hearings), match)) < len(hearings)
 }
 
 // A history is the time for which a node has seemed sick. Time in which it seems healthy takes off less than that, so that links

@@ -18,7 +18,9 @@ func TestWireFormat(t *testing.T) {
 	t.Parallel()
 
 	wiretest.Message(t, "question", &Question{Suspect: handoff.Peer{Node: segue.NodeID{1}, Inc: 2}})
-	wiretest.Message(t, "testimony", &Testimony{Own: Condition{StoreFault: "full", StoreLag: 1, Sick: true}, Inc: 3, Took: 2, Reached: true})
+	wiretest.Message(t, "testimony", &Testimony{
+		Own: Condition{StoreFault: "full", StoreLag: 1, Sick: true, Stores: true, LastCommit: 4}, Inc: 3, Took: 2, Reached: true,
+	})
 }
 
 // heard describes a witness that answers after a round trip, and needs the time onward to reach the suspect.
@@ -51,9 +53,12 @@ func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
 	t.Parallel()
 
 	var (
-		well     = Condition{}
-		full     = Condition{StoreFault: "full"}
-		lagging  = Condition{StoreLag: sickLag}
+		well     = Condition{Stores: true, LastCommit: quick}
+		full     = Condition{Stores: true, StoreFault: "full"}
+		lagging  = Condition{Stores: true, StoreLag: sickLag}
+		idle     = heard(quick, quick, Condition{Stores: true})
+		keeper   = heard(quick, quick, Condition{})
+		slowDisk = heard(quick, quick, Condition{Stores: true, LastCommit: time.Second})
 		near     = heard(quick, quick, well)
 		far      = heard(slow, quick, well)
 		timedOut = hearing{trip: examTimeout}
@@ -73,8 +78,11 @@ func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
 		"its disk is full":           {full, []hearing{near, near}, true},
 		"two disks are full":         {full, []hearing{near, heard(quick, quick, full)}, false},
 		"its disk stalls":            {lagging, []hearing{near, near}, true},
-		"all disks are slow":         {lagging, []hearing{heard(quick, quick, Condition{StoreLag: time.Second}), near}, false},
-		"another node has yielded":   {full, []hearing{near, heard(quick, quick, Condition{Sick: true})}, false},
+		"all disks are slow":         {lagging, []hearing{slowDisk, near}, false},
+		"the other disks are idle":   {lagging, []hearing{idle, idle}, false},
+		"its mirror keeps up":        {lagging, []hearing{idle, near}, true},
+		"all hosts are full":         {full, []hearing{keeper, keeper, heard(quick, quick, full)}, false},
+		"another node has yielded":   {full, []hearing{near, heard(quick, quick, Condition{Stores: true, Sick: true})}, false},
 		"there is no witness":        {full, nil, false},
 	} {
 		if why := diagnose(c.own, c.hearings); (why != "") != c.sick {

@@ -73,7 +73,9 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		return err
 	})
 	if ok && size > 0 {
-		w.Committed(time.Since(began), size)
+		took := time.Since(began)
+		w.Committed(took, size)
+		w.latest.Store(&timedCommit{began.Add(took), took})
 	}
 
 	// A failed attempt may mean a database failover, which can lose earlier commits, so check for a rewind.

@@ -77,6 +77,7 @@ type Writer struct {
 	compacted []job
 
 	oldest atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
+	latest atomic.Pointer[timedCommit]
 	health health
 	former former
 
@@ -231,6 +232,22 @@ func (w *Writer) await(ctx context.Context, j *job) error {
 func (w *Writer) Lag() time.Duration {
 	if oldest := w.oldest.Load(); oldest != 0 {
 		return time.Duration(w.Lifecycle.Clock() - oldest)
+	}
+
+	return 0
+}
+
+type timedCommit struct {
+	ended time.Time
+	took  time.Duration
+}
+
+// LastCommit returns how long the latest commit took, or 0 if that was too long ago to say anything about the disk.
+func (w *Writer) LastCommit() time.Duration {
+	const telling = 10 * time.Second
+
+	if c := w.latest.Load(); c != nil && time.Since(c.ended) < telling {
+		return max(c.took, 1)
 	}
 
 	return 0
