@@ -175,12 +175,12 @@ func (w *confirmWatch) decide(written uint64, seen receipt, limits confirmLimits
 		return confirmAction{}
 	case stuck >= limits.late && received && seen.pings >= w.oldest.pings+withheldPings:
 		return confirmAction{drop: errWithheld}
-	case age >= limits.late && w.blamed != nil:
+	case stuck >= limits.late && w.blamed != nil: // a backlog that is worked off is no fault
 		return confirmAction{drop: w.blamed}
 	}
 
 	w.rerouteAt = cmp.Or(w.rerouteAt, w.checks+rerouteChecks)
-	next := confirmAction{inquire: !w.inquiring, reroute: w.checks >= w.rerouteAt && age >= limits.late && !received}
+	next := confirmAction{inquire: !w.inquiring, reroute: w.checks >= w.rerouteAt && stuck >= limits.late && !received}
 	w.inquiring = true
 
 	if next.reroute {
