@@ -11,6 +11,7 @@ import (
 
 const (
 	lapseMargin = 3 * time.Second  // how long a lapse outlasts the lease, for the takeover to reach the local log
+	renewMargin = 4 * time.Second  // for the first renewal after it, over slow links
 	lapsePause  = 10 * time.Second // after a lapse that did not end in a takeover
 )
 
@@ -26,7 +27,12 @@ func (c *Cluster) Lapsing() bool { return c.lapse.active.Load() }
 
 // lapses reports whether the next renewal is left out.
 func (c *Cluster) lapses(ctx context.Context) bool {
-	limit := min(c.cfg.Lease+lapseMargin, c.cfg.FenceAfter*3/4)
+	fenceAfter := c.cfg.FenceAfter
+	if grant := c.lastGrant.Load(); grant != nil && grant.FenceAfter > 0 {
+		fenceAfter = time.Duration(grant.FenceAfter) * time.Millisecond
+	}
+
+	limit := min(c.cfg.Lease+lapseMargin, fenceAfter-renewMargin)
 
 	// A longer FailoverAfter would leave the shards unserved for that long, and a short FenceAfter would end the node.
 	wanted := c.cfg.FailoverAfter <= c.cfg.Lease && limit > c.cfg.Lease && !c.withdrawn.Load() && c.mustYield()
