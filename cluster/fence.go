@@ -53,6 +53,7 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 			}
 
 			known := c.evidenceOf(&source)
+			known.Behind = c.profiles.behind(t)
 
 			return succession.Aborts(t, source.Node, &known)
 		})

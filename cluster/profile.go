@@ -154,6 +154,22 @@ func (p *profiles) annotate(t *ownership.Table) *ownership.Table {
 	return t.WithProfiles(current)
 }
 
+// behind returns the shards of which a serving member keeps a copy that is behind.
+func (p *profiles) behind(t *ownership.Table) map[segue.ShardID]bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	shards := map[segue.ShardID]bool{}
+
+	for id, b := range p.reported {
+		for shard, standing := range b.Standings {
+			shards[shard] = shards[shard] || (standing.Behind && t.Serves(id, b.Inc))
+		}
+	}
+
+	return shards
+}
+
 // parked sums the parked processes of the live members.
 func (p *profiles) parked(t *ownership.Table) int {
 	p.mu.Lock()

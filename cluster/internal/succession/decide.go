@@ -266,9 +266,17 @@ func (d *decider) lose(o *orphan) {
 		lost = max(lost, 1)
 	}
 
-	if keeper, kept, ok := d.behind(o); ok && lost > 0 {
+	keeper, kept, isKept := d.behind(o)
+
+	// If the shard is known to be empty, a copy that is behind would bring ended processes back.
+	others := d.candidates(o, func(m *ownership.Member) bool { return !d.ev.Members[m.Node].Offer.Standings[o.id].Behind })
+	if len(placement.Eligible(others, placement.Any)) == 0 {
+		others = d.candidates(o, placement.Any)
+	}
+
+	if isKept && lost > 0 {
 		d.resumeBehind(o, keeper, lost-min(lost, kept.Processes))
-	} else if to, ok := placement.Successor(d.candidates(o, placement.Any), o.id, d.load); ok {
+	} else if to, ok := placement.Successor(others, o.id, d.load); ok {
 		d.give(o, to, lost)
 	}
 }

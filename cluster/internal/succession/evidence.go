@@ -31,6 +31,9 @@ type Member struct {
 	// Offer is the offer that the member sent with its last lease renewal.
 	Offer Offer
 
+	// Behind holds the shards of which another member keeps a copy that is behind. Only [Aborts] reads it.
+	Behind map[segue.ShardID]bool
+
 	// Withdrawn is set once the member has stopped serving, to save its copies.
 	Withdrawn bool
 	// Crashed is set if the member is known to have exited without a checkpoint.

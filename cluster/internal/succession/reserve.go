@@ -89,7 +89,7 @@ func unwitnessed(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 
 // Aborts returns the commands that must precede the fence or the next Join of a live member.
 // After either, the target of an open session inherits its shards with only the processes that it
-// has received, although the source's disk or database has all of them.
+// has received, although the source's disk or database has all of them, or a copy that is behind has most.
 func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Command {
 	m, cmds := t.Members[node], EndHandoffs(t, node)
 
@@ -97,20 +97,32 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 	case !known.Abandoned && (m.Storage() == ownership.StorageLocal || known.Checkpointed || known.Reserved):
 		return cmds
 	case m.Storage() != ownership.StorageShared || !databaseReturns(t, node, known):
-		return nil
+		cmds = abortsOf(cmds, func(id segue.ShardID) bool { return known.Behind[id] })
+	default:
+		cmds = abortsOf(cmds, func(id segue.ShardID) bool { return !readsTheRest(t, &m, t.At(id).Session.To) })
 	}
-
-	cmds = slices.DeleteFunc(cmds, func(cmd ownership.Command) bool {
-		abort, ok := cmd.(ownership.Abort)
-
-		return ok && readsTheRest(t, &m, t.At(abort.Shards[0]).Session.To)
-	})
 
 	if !slices.ContainsFunc(cmds, func(cmd ownership.Command) bool { return cmd.Type() == ownership.TypeAbort }) {
 		return nil
 	}
 
 	return cmds
+}
+
+// abortsOf limits the aborts among some commands to the shards that match.
+func abortsOf(cmds []ownership.Command, match func(segue.ShardID) bool) (kept []ownership.Command) {
+	for _, cmd := range cmds {
+		abort, is := cmd.(ownership.Abort)
+		abort.Shards = slices.DeleteFunc(slices.Clone(abort.Shards), func(id segue.ShardID) bool { return !match(id) })
+
+		if !is {
+			kept = append(kept, cmd)
+		} else if len(abort.Shards) > 0 {
+			kept = append(kept, abort)
+		}
+	}
+
+	return kept
 }
 
 // Learners returns the serving targets of a member's open pairings. A target that replaces a mirror has every

@@ -19,9 +19,9 @@ func StandingBehind(r *Replica) coverage.Standing {
 	return coverage.Standing{Position: r.position, Doubtful: true, Lacking: true, Behind: true, Processes: uint64(r.Count())}
 }
 
-// ShedBehind drops a copy that is behind, unless its owner is fenced. The node calls it when it needs the room.
+// ShedBehind drops a copy that is behind, unless its owner has lost its lease. The node calls it when it needs the room.
 func ShedBehind(r *Replica, out *Effects) {
-	if r.behind && !r.view.OwnerFenced {
+	if r.behind && !r.view.OwnerFenced && !r.view.OwnerSuspended {
 		r.before = precedent{lost: r.view.Lost, index: r.currentAt(), unaccepted: r.view.Unaccepted}
 		r.forget(out)
 	}

@@ -297,11 +297,7 @@ func TestDeadMirrorDelaysWritesOnce(t *testing.T) {
 	t.Parallel()
 
 	onWard(t, "silent", guideFlags, func(w *ward) {
-		owners, key := w.owners(w.leader), 0
-		for mirrored := func(o admin.Owner) bool { return o.Mirror == w.second.Name().String() }; !mirrored(owners[shardOf(key)]); {
-			key++
-		}
-
+		key := w.keyOf(w.third, w.second)
 		w.destroy(w.second)
 
 		for _, limit := range []time.Duration{1300 * time.Millisecond, 100 * time.Millisecond} {
@@ -323,50 +319,89 @@ func shardOf(key int) segue.ShardID {
 func TestMirrorThatFellBehindServesForALostOwner(t *testing.T) {
 	t.Parallel()
 
-	for name, flags := range map[string]string{"store": guideFlags, "memory": "--production"} {
-		onWard(t, name, flags, func(w *ward) {
-			owner, mirror := w.third, w.second
-			key := 0
-
-			for owners := w.owners(w.leader); ; key++ {
-				if o := owners[shardOf(key)]; o.Owner == owner.Name().String() && o.Mirror == mirror.Name().String() {
-					break
-				}
-			}
-
-			add := func() (counter, error) {
-				return node.Ask[counter](w.t.Context(), w.leader.Node, "cart/"+strconv.Itoa(key), "add", struct{}{})
-			}
-
-			w.Partition(mirror)
-
-			_, err := add()
-			must(w.t, err)
-			w.Heal()
-			w.destroy(owner)
-			w.Advance(40 * time.Second)
-
-			if flags == guideFlags {
-				_, err = w.leader.Admin().ForceLeave(w.t.Context(), owner.Name().String())
-				must(w.t, err)
-			}
-
-			if c, err := add(); err != nil || c.N != w.written+1 {
-				w.t.Errorf("counter = %d, %v; want %d: only the write without the mirror is lost", c.N, err, w.written+1)
-			}
-
-			w.Advance(time.Second)
-
-			losses, err := w.leader.Admin().Losses(w.t.Context())
-			must(w.t, err)
-
-			if !slices.ContainsFunc(losses, func(l admin.Loss) bool {
-				return l.Shard == shardOf(key) && slices.Contains(l.Processes, "(possibly: writes after the mirror fell behind)")
-			}) {
-				w.t.Errorf("losses = %+v; want the later writes of shard %d", losses, shardOf(key))
-			}
-		})
+	for _, c := range []fallBehind{
+		{name: "store", flags: guideFlags},
+		{name: "store, drained meanwhile", flags: guideFlags, drains: true},
+		{name: "memory", flags: "--production"},
+		{name: "memory, in the next pairing", flags: "--production", pairs: true},
+	} {
+		onWard(t, c.name, c.flags, c.run)
 	}
+}
+
+type fallBehind struct {
+	name, flags string
+
+	drains bool // the former mirror is drained for a while after the owner's end
+	pairs  bool // the owner ends when it has opened the pairing with a new mirror
+}
+
+func (c fallBehind) run(w *ward) {
+	owner, mirror := w.third, w.second
+	ctx, operator := w.t.Context(), w.leader.Admin()
+
+	key := w.keyOf(owner, mirror)
+	add := func() (counter, error) {
+		return node.Ask[counter](ctx, w.leader.Node, "cart/"+strconv.Itoa(key), "add", struct{}{})
+	}
+
+	w.Partition(mirror)
+
+	_, err := add()
+	must(w.t, err)
+	w.Heal()
+
+	if c.pairs {
+		w.delay(400*time.Millisecond, owner, w.leader)
+		w.Await("a pairing is open", func() bool { return w.owners(w.leader)[shardOf(key)].Session != 0 })
+	}
+
+	w.destroy(owner)
+	w.Advance(10 * time.Second)
+
+	if c.drains {
+		_, err = operator.Drain(ctx, mirror.Name().String())
+		must(w.t, err)
+		w.Advance(3 * time.Second)
+
+		_, err = operator.Undrain(ctx, mirror.Name().String())
+		must(w.t, err)
+	}
+
+	w.Advance(30 * time.Second)
+
+	if c.flags == guideFlags {
+		_, err = operator.ForceLeave(ctx, owner.Name().String())
+		must(w.t, err)
+	}
+
+	if got, err := add(); err != nil || got.N != w.written+1 {
+		w.t.Errorf("counter = %d, %v; want %d: only the write without the mirror is lost", got.N, err, w.written+1)
+	}
+
+	losses, err := operator.Losses(ctx)
+	must(w.t, err)
+
+	if !slices.ContainsFunc(losses, func(l admin.Loss) bool {
+		return l.Shard == shardOf(key) && slices.Contains(l.Processes, "(possibly: writes after the mirror fell behind)")
+	}) {
+		w.t.Errorf("losses = %+v; want the later writes of shard %d", losses, shardOf(key))
+	}
+}
+
+// keyOf returns a key whose shard has a given owner and mirror.
+func (w *ward) keyOf(owner, mirror *testcluster.Node) int {
+	owners := w.owners(w.leader)
+
+	for key := range keys {
+		if o := owners[shardOf(key)]; o.Owner == owner.Name().String() && o.Mirror == mirror.Name().String() {
+			return key
+		}
+	}
+
+	w.t.Fatalf("no shard of %s has the mirror %s", owner.Name(), mirror.Name())
+
+	return 0
 }
 
 // The stores of all voters fail, and the operator adds healthy nodes.
