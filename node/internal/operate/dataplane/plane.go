@@ -116,7 +116,9 @@ func (dp *Plane) Run(ctx context.Context) error {
 			return cmp.Or(dp.Writer.Reserve.AdmitMirrored(kindName), dp.Memory.AdmitMirrored())
 		}
 		// The store notices a slow disk before the Raft log does.
-		cfg.DiskAllowance = func() time.Duration { return max(dp.Cluster.DiskAllowance(), 2*dp.Writer.Lag()) }
+		cfg.DiskAllowance = func() time.Duration {
+			return max(dp.Cluster.DiskAllowance(), 2*max(dp.Writer.Lag(), dp.Writer.LastCommit()))
+		}
 		cfg.Admit = func(bytes uint64) error {
 			return cmp.Or(dp.Writer.Fault(), dp.Writer.Reserve.AdmitShard(), dp.Memory.AdmitState(bytes))
 		}
