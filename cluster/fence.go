@@ -76,7 +76,7 @@ func (c *Cluster) holdOpens(ctx context.Context, weight int64) (done func(), err
 	return func() { c.opens.Release(weight) }, nil
 }
 
-// endsSource reports whether cmd ends a live incarnation that may have stored its shards.
+// endsSource reports whether cmd ends a live incarnation that may have stored its shards, or whose former mirrors keep copies.
 func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bool) {
 	if fence, ok := cmd.(ownership.Fence); ok {
 		m = c.record(fence.Node)
@@ -88,5 +88,11 @@ func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bo
 
 	known := c.absences.of(&m)
 
-	return m, ends && !m.Fenced && (m.Storage() != ownership.StorageNone || known.checkpointed || known.reserved)
+	stored := m.Storage() != ownership.StorageNone || known.checkpointed || known.reserved
+
+	if ends && !stored {
+		c.machine.View(func(t *ownership.Table) { stored = len(c.profiles.behind(t)) > 0 })
+	}
+
+	return m, ends && !m.Fenced && stored
 }

@@ -163,7 +163,9 @@ func (p *profiles) behind(t *ownership.Table) map[segue.ShardID]bool {
 
 	for id, b := range p.reported {
 		for shard, standing := range b.Standings {
-			shards[shard] = shards[shard] || (standing.Behind && t.Serves(id, b.Inc))
+			if standing.Behind && t.Serves(id, b.Inc) {
+				shards[shard] = true
+			}
 		}
 	}
 

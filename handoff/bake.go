@@ -14,6 +14,10 @@ import (
 // This file is the driver's side of mirroring. The stream of the session that created a mirror stays open: the
 // owner sends updates on it, and the mirror confirms them. See docs/internals/mirrors.md.
 
+// droppedBackoffs delays a new pairing with a dropped mirror, in multiples of [Config].Backoff. That gives the leader time to assign
+// another node, so that the dropped one keeps its copy.
+const droppedBackoffs = 3
+
 var (
 	errLate     = errors.New("the mirror did not acknowledge in time")
 	errMirrored = errors.New("the local log still lists the mirror")
@@ -93,7 +97,7 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 	}
 
 	s.ending = id
-	s.pairings.failed(protocol.BorrowView(s.replica).Mirror, d.cfg.Backoff) // gives the leader time to assign another node
+	s.pairings.failed(protocol.BorrowView(s.replica).Mirror, droppedBackoffs*d.cfg.Backoff)
 
 	d.spawn(func(ctx context.Context) {
 		d.cfg.Logger.InfoContext(ctx, "mirror ended", "shard", s.shard, "session", id, "because", why)

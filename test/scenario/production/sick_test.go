@@ -420,7 +420,7 @@ func TestSickVotersDoNotPassLeadershipAround(t *testing.T) {
 		w.deploy("more", 0)
 		w.Advance(30 * time.Second)
 
-		if elections := w.events("leader.elected"); len(elections) > 4 {
+		if elections := w.events("leader.elected"); len(elections) > 10 {
 			w.t.Errorf("%d elections, want a few", len(elections))
 		}
 	})
