@@ -53,28 +53,28 @@ func (h hearing) convicts() bool {
 
 // diagnose returns why this node is the sick one, or "". Each hearing is of another witness, about a further one.
 func diagnose(own Condition, hearings []hearing) string {
-	healthy := func(h hearing) bool {
-		t := h.testimony
-
-		return t != nil && t.Reached && t.Took*contrast <= sickTrip && !t.Own.Sick && t.Own.StoreFault == ""
-	}
+	sound := func(h hearing) bool { return !h.testimony.Own.Sick && h.testimony.Own.StoreFault == "" }
 	keepsUp := func(h hearing) bool {
-		return healthy(h) && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
+		return sound(h) && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
+	}
+	connected := func(h hearing) bool {
+		return h.testimony != nil && h.testimony.Reached && h.testimony.Took*contrast <= sickTrip && sound(h)
 	}
 
-	// A witness without a store says nothing about disks, and an idle store nothing about their speed.
-	storing := slices.DeleteFunc(slices.Clone(hearings), func(h hearing) bool { return h.testimony != nil && !h.testimony.Own.Stores })
+	// A witness without a store says nothing about disks, and an idle store nothing about their speed. One that does not answer may
+	// have left long ago: a stalled disk also stalls the local log.
+	storing := slices.DeleteFunc(slices.Clone(hearings), func(h hearing) bool { return h.testimony == nil || !h.testimony.Own.Stores })
 	writing := slices.DeleteFunc(slices.Clone(storing), func(h hearing) bool {
-		return h.testimony != nil && h.testimony.Own.LastCommit == 0 && h.testimony.Own.StoreLag*contrast <= sickLag
+		return h.testimony.Own.LastCommit == 0 && h.testimony.Own.StoreLag*contrast <= sickLag
 	})
 
 	switch {
-	case own.StoreFault != "" && most(storing, healthy):
+	case own.StoreFault != "" && most(storing, sound):
 		return own.StoreFault
 	case own.StoreLag >= sickLag && most(writing, keepsUp):
 		return fmt.Sprintf("its store has not synced a write for %v, while those of other nodes keep up", sickLag)
-	case slices.ContainsFunc(hearings, func(h hearing) bool { return h.trip < sickTrip }):
-	case slices.ContainsFunc(hearings, healthy):
+	case slices.ContainsFunc(hearings, func(h hearing) bool { return h.answered && h.trip < sickTrip }):
+	case slices.ContainsFunc(hearings, connected):
 		return fmt.Sprintf("its round trips to other nodes take over %v, while those reach each other quickly", sickTrip)
 	}
 

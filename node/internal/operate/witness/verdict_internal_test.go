@@ -83,6 +83,7 @@ func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
 		"its mirror keeps up":        {lagging, []hearing{idle, near}, true},
 		"all hosts are full":         {full, []hearing{keeper, keeper, heard(quick, quick, full)}, false},
 		"another node has yielded":   {full, []hearing{near, heard(quick, quick, Condition{Stores: true, Sick: true})}, false},
+		"a witness has left":         {full, []hearing{near, {trip: quick}}, true},
 		"there is no witness":        {full, nil, false},
 	} {
 		if why := diagnose(c.own, c.hearings); (why != "") != c.sick {
