@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/runqueue"
 )
 
@@ -119,6 +120,10 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to, err := h.parse(addr)
 	if err != nil {
 		return nil, err
+	}
+
+	if wait := h.net.dialTime(h.addr, to.Addr()); wait > 0 && !clock.Pause(ctx, wait) {
+		return nil, opError("dial", "tcp", netip.AddrPort{}, to, os.ErrDeadlineExceeded)
 	}
 
 	for {

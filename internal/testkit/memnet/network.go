@@ -19,17 +19,18 @@ const (
 
 // A Network connects hosts. Make one with [New].
 type Network struct {
-	mu    sync.Mutex // guards the fields below
-	hosts map[netip.Addr]*Host
-	cuts  map[direction]bool
-	stops func(w Way) bool // the filter set by CutWhere, or nil
-	loss  float64
-	lossy func(from, to netip.Addr) float64       // the loss rates set by Lose, or nil
-	delay func(from, to netip.Addr) time.Duration // the latency set by Delay, or nil
-	held  []heldPacket                            // from and to frozen hosts
-	rng   *rand.Rand
-	conns map[*Conn]struct{}
-	tap   atomic.Pointer[func(w Way, bytes int)]
+	mu          sync.Mutex // guards the fields below
+	hosts       map[netip.Addr]*Host
+	cuts        map[direction]bool
+	stops       func(w Way) bool // the filter set by CutWhere, or nil
+	loss        float64
+	lossy       func(from, to netip.Addr) float64       // the loss rates set by Lose, or nil
+	delay       func(from, to netip.Addr) time.Duration // the latency set by Delay, or nil
+	held        []heldPacket                            // from and to frozen hosts
+	rng         *rand.Rand
+	conns       map[*Conn]struct{}
+	tap         atomic.Pointer[func(w Way, bytes int)]
+	delaysDials atomic.Bool
 	// rejects holds the cuts that refuse a dial instead of blocking it.
 	rejects map[direction]bool
 	// changed is closed and replaced when blocked dials should retry.
@@ -148,28 +149,40 @@ func (n *Network) CutWhere(stop func(w Way) bool) {
 // acknowledges.
 func (n *Network) Expire() { n.ExpireAfter(0) }
 
-// ExpireAfter is [Network.Expire] for the connections that its calls have found held back for at least a time. Called
-// periodically, it simulates TCP_USER_TIMEOUT.
+// ExpireAfter is [Network.Expire] for the connections that its calls have found held back for at least a time, or whose data has
+// been in flight for that long. Called periodically, it simulates TCP_USER_TIMEOUT.
 func (n *Network) ExpireAfter(limit time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	for c := range n.conns {
-		if !n.cutLocked(c) || !c.in.holds() {
+		held := n.cutLocked(c) && c.in.holds()
+
+		if !held {
 			c.heldSince = time.Time{}
-
-			continue
-		}
-
-		if c.heldSince.IsZero() {
+		} else if c.heldSince.IsZero() {
 			c.heldSince = time.Now()
 		}
 
-		if time.Since(c.heldSince) >= limit {
+		if (held && time.Since(c.heldSince) >= limit) || (limit > 0 && c.in.delays(limit)) {
 			c.in.fail(syscall.ETIMEDOUT)
 			c.out.fail(syscall.ETIMEDOUT)
 		}
 	}
+}
+
+// DelayDials makes each later dial take a round trip, with its retransmissions. Otherwise dials take no time.
+func (n *Network) DelayDials() { n.delaysDials.Store(true) }
+
+// dialTime returns how long a dial takes.
+func (n *Network) dialTime(from, to netip.Addr) (total time.Duration) {
+	if n.delaysDials.Load() {
+		for _, way := range [...]direction{{from, to}, {to, from}} {
+			total += n.latency(way) + n.retransmissions(way)
+		}
+	}
+
+	return total
 }
 
 // Reset resets both ends of each connection for which pick returns true in either direction.

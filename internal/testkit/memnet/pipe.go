@@ -31,8 +31,8 @@ type pipe struct {
 
 // A flight is a run of written bytes that becomes readable at a given time.
 type flight struct {
-	at    time.Time
-	bytes int
+	sent, at time.Time
+	bytes    int
 }
 
 func newPipe() *pipe {
@@ -119,7 +119,7 @@ func (p *pipe) flyLocked(bytes int, latency time.Duration) {
 		at = p.flights[len(p.flights)-1].at
 	}
 
-	p.flights = append(p.flights, flight{at, bytes})
+	p.flights = append(p.flights, flight{time.Now(), at, bytes})
 	p.flying += bytes
 
 	if len(p.flights) == 1 {
@@ -151,6 +151,14 @@ func (p *pipe) holds() bool {
 	defer p.mu.Unlock()
 
 	return len(p.data) > 0
+}
+
+// delays reports whether some data has been in flight for at least a time.
+func (p *pipe) delays(limit time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return len(p.flights) > 0 && time.Since(p.flights[0].sent) >= limit
 }
 
 // fail makes all reads and writes return err.

@@ -39,9 +39,10 @@ func (w *sickWorld) addrOf(m *machine) netip.Addr { return netip.MustParseAddr(w
 func (w *sickWorld) installLinks() {
 	w.links.Store(&linkFaults{})
 	w.changeLinks(func(*linkFaults) {})
+	memnet.Of(w.cluster).DelayDials()
 }
 
-// expireConnections ends the connections whose data a cut holds back, as the timeout of the nodes' sockets does.
+// expireConnections ends the connections whose data does not arrive, as the timeout of the nodes' sockets does.
 func (w *sickWorld) expireConnections() {
 	const userTimeout = 2 * time.Second
 
