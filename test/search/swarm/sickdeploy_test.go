@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -240,6 +241,11 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 			default:
 				w.departed[m.name] = time.Now()
 				w.discard(m)
+			}
+
+			// A second failure: the node is deleted before it has rejoined, and a doubtful copy waits for its disk until the fence.
+			if w.drawn.trouble == allCrash && m.exit != nil && !errors.Is(m.exit, errKilled) {
+				w.restartBounds(cluster.DefaultFenceAfter)
 			}
 
 			group = without(group, m)
