@@ -222,6 +222,11 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 	for _, m := range group {
 		m.enabled = false
 		if m.run != nil {
+			// A second failure: the node is deleted before it has rejoined, and a doubtful copy waits for its disk until the fence.
+			if w.drawn.trouble == allCrash && w.struck && m.run.Ready(w.t.Context()) != nil {
+				w.restartBounds(cluster.DefaultFenceAfter)
+			}
+
 			m.run.stopping = true
 			m.run.Terminate()
 		}
@@ -241,11 +246,6 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 			default:
 				w.departed[m.name] = time.Now()
 				w.discard(m)
-			}
-
-			// A second failure: the node is deleted before it has rejoined, and a doubtful copy waits for its disk until the fence.
-			if w.drawn.trouble == allCrash && m.exit != nil && !errors.Is(m.exit, errKilled) {
-				w.restartBounds(cluster.DefaultFenceAfter)
 			}
 
 			group = without(group, m)
