@@ -15,10 +15,10 @@ import (
 // docs/internals/mirrors.md.
 
 const (
-	// maxPatience is how long an owner waits for a follower while neither is known to be at fault. A follower waits twice as
+	// How long an owner waits for a follower while neither is known to be at fault. A follower waits twice as
 	// long, so that it is never the one to give up.
 	maxPatience = 30 * time.Second
-	// blamePause is the time between two inquiries about a broken stream.
+	// The time between two inquiries about a broken stream.
 	blamePause = 100 * time.Millisecond
 )
 

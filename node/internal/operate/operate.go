@@ -1,8 +1,8 @@
 package operate
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -281,7 +281,7 @@ func newWitness(b Below, slow *slowness.Monitor) *witness.Service {
 	if w := b.Storage.Writer; w != nil && !w.Store.Shared() {
 		service.Store = func() witness.Condition {
 			condition := witness.Condition{Stores: true, StoreLag: w.Lag(), LastCommit: w.LastCommit()}
-			if err := cmp.Or(w.Fault(), w.Reserve.AdmitShard()); err != nil {
+			if err := errors.Join(w.Fault(), w.Reserve.AdmitShard()); err != nil {
 				condition.StoreFault = err.Error()
 			}
 

@@ -23,7 +23,7 @@ const (
 	examEvery   = 500 * time.Millisecond // between two examinations of this node, while there is a reason for them
 	examTimeout = 4 * time.Second
 
-	// recoverFor is how long a sick node must seem healthy, and how long an owner prefers other nodes to a mirror that it has dropped.
+	// How long a sick node must seem healthy, and how long an owner prefers other nodes to a mirror that it has dropped.
 	recoverFor = 10 * time.Second
 )
 

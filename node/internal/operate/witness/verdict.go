@@ -14,7 +14,7 @@ const (
 	sickTrip = 800 * time.Millisecond // a node's own round trips, with which its confirmations are about to time out
 	sickLag  = 3 * time.Second        // the age of a store's oldest unsynced write
 
-	// contrast is how many times faster the others must be. Without that difference the whole cluster is slow, and a failover
+	// How many times faster the others must be. Without that difference the whole cluster is slow, and a failover
 	// would only add to its work.
 	contrast = 4
 )
@@ -92,7 +92,7 @@ type history time.Duration
 
 const (
 	sickFor = history(2 * time.Second)
-	// mostPerExam keeps a single pause from sufficing.
+	// The limit for one examination keeps a single pause from sufficing.
 	mostPerExam = sickFor * 3 / 4
 	forgiven    = history(examEvery / 4)
 )

@@ -28,25 +28,7 @@ var errStalled = fmt.Errorf("a write has not finished for %v", stallAfter)
 // rejects. It never skips a write: it reports false only if ctx is done or the node has to stop.
 func (w *Writer) commit(ctx context.Context, group []job) bool {
 	began := time.Now()
-	now, clusterTime := w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
-	size := 0
-
-	for i := range group {
-		j := &group[i]
-		if j.chain == nil && (j.Op == handoff.WriteSnapshot || j.Op == handoff.WriteUpdate) {
-			handoff.StampEntry(j.Data, clusterTime.Add(time.Duration(j.At-now)))
-		}
-
-		if j.Op == handoff.WriteLoad && !j.Reload && w.shared() {
-			w.prepareLoad(j)
-		}
-
-		if !w.shared() {
-			w.layouts.plan(j, w.Images.PatchBudget()/2)
-		}
-
-		size += j.written()
-	}
+	size := w.prepare(group)
 
 	w.markPositions(group)
 	w.oldest.Store(group[0].queued)
@@ -84,6 +66,30 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 	}
 
 	return ok
+}
+
+// prepare stamps and lays out the jobs of a group, and returns the bytes that they write.
+func (w *Writer) prepare(group []job) (size int) {
+	now, clusterTime := w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
+
+	for i := range group {
+		j := &group[i]
+		if j.chain == nil && (j.Op == handoff.WriteSnapshot || j.Op == handoff.WriteUpdate) {
+			handoff.StampEntry(j.Data, clusterTime.Add(time.Duration(j.At-now)))
+		}
+
+		if j.Op == handoff.WriteLoad && !j.Reload && w.shared() {
+			w.prepareLoad(j)
+		}
+
+		if !w.shared() {
+			w.layouts.plan(j, w.Images.PatchBudget()/2)
+		}
+
+		size += j.written()
+	}
+
+	return size
 }
 
 // write makes one attempt to commit a group, together with its commit number (see [position]).

@@ -89,12 +89,8 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 			return nil
 		}
 
-		if !p.head && p.damage == nil { // an update may have been appended to a chain that a rebuild has lost
-			if holed, err := w.holed(ctx, home); err != nil {
-				return err
-			} else if holed {
-				p.damage = &store.DamagedError{Shard: home, Key: headKey(p.addr)}
-			}
+		if err := w.checkHead(ctx, home, &p); err != nil {
+			return err
 		}
 
 		return yield(&p)
@@ -125,6 +121,20 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 	}
 
 	return finish()
+}
+
+// checkHead marks a process without a snapshot as damaged, if its updates may have been appended to a chain that a rebuild has lost.
+func (w *Writer) checkHead(ctx context.Context, home segue.ShardID, p *storedProcess) error {
+	if p.head || p.damage != nil {
+		return nil
+	}
+
+	holed, err := w.holed(ctx, home)
+	if holed {
+		p.damage = &store.DamagedError{Shard: home, Key: headKey(p.addr)}
+	}
+
+	return err
 }
 
 // readOne returns the chain of one process.
