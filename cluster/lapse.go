@@ -40,6 +40,7 @@ func (c *Cluster) lapses(ctx context.Context) bool {
 	switch since := time.Since(c.lapse.began); {
 	case !wanted, c.raft.IsLeader(): // a sick leader transfers its leadership first
 		c.lapse.active.Store(false)
+		c.lapse.began = time.Time{}
 	case c.Lapsing():
 		c.lapse.active.Store(since < limit)
 	case since >= limit+lapsePause:
