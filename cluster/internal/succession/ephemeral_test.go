@@ -88,5 +88,15 @@ func TestCopyThatIsBehindReplacesAnEphemeralDirectory(t *testing.T) {
 	w.declareEphemeral(owner)
 	wantTransfers(t, "the former mirror has a lasting disk", w.table, evidence())
 	w.declareEphemeral(partner)
-	wantTransfers(t, "both are ephemeral", w.table, evidence(), w.reassign(spare, 1))
+	wantTransfers(t, "the loss is not recorded yet", w.table, evidence())
+
+	for _, report := range succession.Decide(w.table, evidence()).Notes {
+		w.table.Apply(w.table.Index+1, report)
+	}
+
+	if !w.table.LossesOf(0).Unlisted {
+		t.Errorf("losses = %+v; want one that refuses absent keys", w.table.Losses)
+	}
+
+	wantTransfers(t, "both are ephemeral", w.table, evidence(), w.reassign(spare, 0))
 }
