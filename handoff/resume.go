@@ -57,6 +57,29 @@ func (s *stream) resumable(l *resumableConn, renew renewal) {
 	s.line.Store(l)
 }
 
+// dial connects to the target. If an abort would end the shard's mirror, it tries again until the target is known to be at fault.
+func (x *session) dial(ctx context.Context) (net.Conn, error) {
+	for {
+		conn, err := x.d.cfg.Dial(ctx, x.to.Node)
+		if err == nil || x.pairs || errors.Is(err, syscall.ECONNREFUSED) || !x.toMirror() {
+			return conn, err
+		}
+
+		if x.d.cfg.Blame(ctx, x.to) != nil || !clock.Pause(ctx, blamePause) {
+			return nil, err
+		}
+	}
+}
+
+// toMirror reports whether the session moves a shard to its mirror, and [Config].Blame can judge that node.
+func (x *session) toMirror() (is bool) {
+	for _, shard := range x.shards {
+		x.d.Inspect(shard, func(r *Replica) { is = is || protocol.BorrowView(r).Mirror == x.to })
+	}
+
+	return is && x.d.cfg.Blame != nil
+}
+
 // redial reconnects the source's stream. It fails at once if the target has abandoned the stream or refuses the
 // connection.
 func (x *session) redial(ctx context.Context, received uint64) (net.Conn, uint64, error) {

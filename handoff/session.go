@@ -198,7 +198,7 @@ func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
 		return err
 	}
 
-	conn, err := x.d.cfg.Dial(ctx, x.to.Node)
+	conn, err := x.dial(ctx)
 	if err != nil {
 		return err // the error already names the peer
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store"
@@ -423,5 +424,23 @@ func TestSickVotersDoNotPassLeadershipAround(t *testing.T) {
 		if elections := w.events("leader.elected"); len(elections) > 10 {
 			w.t.Errorf("%d elections, want a few", len(elections))
 		}
+	})
+}
+
+// A failed dial would abort the swap, and the abort would end the mirror.
+func TestSwapOutlastsAShortCutOfTheOwner(t *testing.T) {
+	t.Parallel()
+
+	onWard(t, "drain", guideFlags, func(w *ward) {
+		owner := netip.MustParseAddr(w.Host(w.configs[w.second].Name).IP())
+
+		w.Network().CutWhere(func(way memnet.Way) bool { return way.From == owner && way.First == nil }) // only new connections
+		time.AfterFunc(4*time.Second, func() { w.Network().CutWhere(nil) })
+
+		_, err := w.leader.Admin().Drain(w.t.Context(), w.second.Name().String())
+		must(w.t, err)
+		w.Advance(15 * time.Second)
+		w.expectMirroredWithout(w.second, w.leader)
+		w.expectNoEvent("shard.returned")
 	})
 }
