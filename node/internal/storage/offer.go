@@ -53,8 +53,13 @@ func (s *Subsystem) storedStandings() map[segue.ShardID]coverage.Standing {
 	}
 
 	stored := w.Standings()
-	for id := range stored {
-		if standing, checkpointed := saved[id]; checkpointed && (!stored[id].Lacking || stored[id].Position.Known()) {
+	for id, own := range stored {
+		standing, checkpointed := saved[id]
+		if own.Lacking { // the passive processes may lack writes, so a final copy on another node is better
+			standing.Final, standing.Doubtful, standing.Lacking = false, true, true
+		}
+
+		if checkpointed && (!own.Lacking || own.Position.Known()) {
 			stored[id] = standing
 		}
 	}

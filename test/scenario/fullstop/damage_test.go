@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/memstore"
 )
@@ -247,4 +249,25 @@ func TestNodeWithAnUnreadableStoreWithdrawsItsCopies(t *testing.T) {
 		s.WaitReady(sick.Node)
 		s.wantIntact()
 	}, withMemoryStore)
+}
+
+// A volatile kind makes the nodes write checkpoints, which leave out the passive processes.
+func TestBrokenStoreBesideACheckpoint(t *testing.T) {
+	withVolatileKind := func(m *machine) {
+		m.kinds = []node.Kind{node.NewKind(schema.MustDefine[journal]("draft", 1), node.Durable(node.DurabilityOff),
+			node.Query("count", func(_ *node.Turn, j *journal, _ countPages) (int, error) { return j.Pages.Len(), nil }))}
+	}
+
+	for page := range 2 {
+		t.Run(fmt.Sprint("meta page ", page), func(t *testing.T) {
+			simulate(t, "--durability sync --passivate-after 1s", func(s *site) {
+				s.fillPages()
+				s.Advance(10 * time.Second)
+
+				owner, _ := s.holders(0)
+				s.restart(func() { s.overwrite(owner, page*pageSize, make([]byte, pageSize)) })
+				s.wantIntact()
+			}, withVolatileKind)
+		})
+	}
 }

@@ -63,6 +63,7 @@ type machine struct {
 	name, dir string
 	locks     *memnet.Locks
 	store     *memstore.Disk // nil unless it replaces the store in dir
+	kinds     []node.Kind    // in addition to the usual ones
 }
 
 // A site is a cluster of three machines, with the page counts that it has acknowledged.
@@ -134,7 +135,7 @@ func (s *site) startWith(flags string, group ...*machine) {
 
 		cfg.Name, cfg.Machine = m.name, m.name
 		cfg.Release = "1.0.0"
-		cfg.Logger, cfg.Kinds = nil, append(metronomeKinds(), journalKind())
+		cfg.Logger, cfg.Kinds = nil, slices.Concat(metronomeKinds(), m.kinds, []node.Kind{journalKind()})
 		cfg.Network = testcluster.WithLocks{Locks: m.locks}
 
 		if m.store != nil {
