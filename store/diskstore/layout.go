@@ -59,6 +59,10 @@ func checkFormat(tx *bbolt.Tx) error {
 		return err
 	}
 
+	return checkVersion(value)
+}
+
+func checkVersion(value []byte) error {
 	if v := binary.BigEndian.Uint32(value); v != formatPlain && v != formatLogged {
 		return fmt.Errorf("%w: the file has format %d, this release reads up to %d; start the release that wrote it",
 			store.ErrFormat, v, formatLogged)

@@ -28,4 +28,9 @@ func TestLaterFormatIsRefused(t *testing.T) {
 	if _, err := Open(path, Options{}); !errors.Is(err, store.ErrFormat) {
 		t.Errorf("Open = %v, want %v", err, store.ErrFormat)
 	}
+
+	// Open finds some damage before it reads the format.
+	if err := Recover(t.Context(), path, func(*Damage) []store.Batch { return nil }); !errors.Is(err, store.ErrFormat) {
+		t.Errorf("Recover = %v, want %v", err, store.ErrFormat)
+	}
 }

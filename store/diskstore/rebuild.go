@@ -151,6 +151,9 @@ type rebuild struct {
 }
 
 func (r *rebuild) run(ctx context.Context, mark Marker) (err error) {
+	tmp := r.path + ".rebuilt"
+	_ = os.Remove(tmp) // left by a crash
+
 	paths := asidePaths(r.path)
 
 	free := slices.IndexFunc(paths, absent)
@@ -165,8 +168,6 @@ func (r *rebuild) run(ctx context.Context, mark Marker) (err error) {
 	}
 
 	r.damage.SetAside = paths[free]
-	tmp := r.path + ".rebuilt"
-	_ = os.Remove(tmp) // left by a crash
 
 	r.db, err = open(tmp, Options{MaxBytes: r.maxBytes}, &r.file)
 	if err == nil {
@@ -210,6 +211,12 @@ func (r *rebuild) fill(ctx context.Context, mark Marker) error {
 	}
 
 	s.bucket(buckets[bucketMeta], collect(meta))
+
+	if version, ok := unseal([]byte(keyFormat), meta[keyFormat]); ok && len(version) >= 4 {
+		if err := checkVersion(version); err != nil {
+			return err
+		}
+	}
 
 	if r.changes == nil {
 		r.readLog(meta)

@@ -183,3 +183,23 @@ func TestOpenStoreDoesNotReturnToAnEarlierCommit(t *testing.T) {
 		}
 	}
 }
+
+func TestRebuildFreesTheSpaceOfAnInterruptedOne(t *testing.T) {
+	t.Parallel()
+
+	path := filepath.Join(t.TempDir(), "store")
+	s := open(t, path, diskstore.Options{})
+	free := s.MeasureSpace().Available
+	check(t, s.Close())
+
+	check(t, os.Truncate(path, 2*free)) // a sparse file
+	check(t, os.WriteFile(path+".rebuilt", []byte("left by a crash"), 0o600))
+
+	if err := diskstore.Recover(t.Context(), path, markInto(new(diskstore.Damage))); !errors.Is(err, store.ErrFull) {
+		t.Errorf("Recover = %v, want %v", err, store.ErrFull)
+	}
+
+	if _, err := os.Stat(path + ".rebuilt"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the unfinished file still takes the space that a rebuild needs: %v", err)
+	}
+}
