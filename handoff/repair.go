@@ -28,6 +28,9 @@ func (d *Driver) Holding(shard segue.ShardID, addr segue.Address, f func(r *Repl
 	d.at(shard, addr, func(r *Replica, at Moment, _ *Effects) { f(r, new(protocol.Holding(r, addr, at.Now))) })
 }
 
+// EachPassive calls f for the passive processes of a replica. See [protocol.EachPassive].
+func EachPassive(r *Replica, f func(addr segue.Address, ver uint64)) { protocol.EachPassive(r, f) }
+
 // Mend reports that the stored record of a process is damaged, and returns whether the owner stores it again from memory.
 // See [protocol.Mend].
 func (d *Driver) Mend(shard segue.ShardID, addr segue.Address) (saves bool) {

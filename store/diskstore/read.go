@@ -97,8 +97,9 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 	return page, err
 }
 
-// Verify checks all records of a shard without copying them. It fails like [Store.Scan].
-func (s *Store) Verify(ctx context.Context, shard segue.ShardID) error {
+// Verify checks all records of a shard without copying them, and calls visit with each key, which it must not keep. It
+// fails like [Store.Scan].
+func (s *Store) Verify(ctx context.Context, shard segue.ShardID, visit func(key []byte)) error {
 	return s.read(ctx, func(v snapshot) (damage error) {
 		from, to := storedRange(shard, nil, nil)
 
@@ -106,6 +107,8 @@ func (s *Store) Verify(ctx context.Context, shard segue.ShardID) error {
 			if _, ok := unseal(key, sealed); !ok {
 				damage = &store.DamagedError{Shard: shard, Key: bytes.Clone(key[shardSize:])}
 			}
+
+			visit(key[shardSize:])
 
 			return damage == nil
 		})

@@ -120,12 +120,12 @@ func TestVerifyFindsADamagedValue(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "store")
 	s := open(t, path, diskstore.Options{})
 	check(t, write(t, s, append(puts(100, 100), store.Put(key(50), []byte("precious")))...))
-	check(t, s.Verify(t.Context(), 0))
+	check(t, s.Verify(t.Context(), 0, func([]byte) {}))
 	check(t, s.Close())
 
 	edit(t, path, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("precious"), []byte("Precious")) })
 
-	err := open(t, path, diskstore.Options{}).Verify(t.Context(), 0)
+	err := open(t, path, diskstore.Options{}).Verify(t.Context(), 0, func([]byte) {})
 	if damaged, ok := errors.AsType[*store.DamagedError](err); !ok || !bytes.Equal(damaged.Key, key(50)) {
 		t.Errorf("Verify = %v, want damage in %s", err, key(50))
 	}

@@ -65,6 +65,19 @@ func Holding(r *Replica, addr segue.Address, now int64) Held {
 	return h
 }
 
+// EachPassive calls f for each passive process, with the version that the store has at least.
+func EachPassive(r *Replica, f func(addr segue.Address, ver uint64)) {
+	for addr, e := range r.dir.All(formPassive) {
+		f(addr, e.ver)
+	}
+
+	for addr, p := range r.procs {
+		if p.disk&passive != 0 {
+			f(addr, 0) // its last updates may still be queued
+		}
+	}
+}
+
 // Mend has an owner deal with a process whose stored record is damaged. It stores a process in memory again, and reports
 // whether it has begun to. It fetches a passive one, which reports the loss unless the journal finds another copy.
 func Mend(r *Replica, addr segue.Address, at Moment, out *Effects) (saves bool) {

@@ -4,6 +4,7 @@ package passivation_test
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/diskstore"
 	"github.com/segue-cluster/segue/store/memstore"
 )
 
@@ -165,5 +167,60 @@ func TestRollbackToADamagedMirror(t *testing.T) {
 		w.check(w.Stop(b))
 		w.wantFirstDeposit(a)
 		w.depositAll(a, "third", 3)
+	})
+}
+
+// removeAll deletes each jar from a store behind its node's back, as a flipped bit in the header of a page does.
+func (w *world) removeAll(s store.Store) {
+	w.Helper()
+
+	cluster, err := s.Cluster(w.Context())
+	w.check(err)
+	w.check(s.Bind(w.Context(), cluster))
+
+	for i := range jars {
+		addr, _ := segue.ParseAddress(jar(i))
+		remove := store.DeletePrefix([]byte("p" + jar(i) + "\x00"))
+		w.check(s.Write(w.Context(), []store.Batch{{Shard: segue.ShardOf(addr, shards), Ops: []store.Op{remove}}}))
+	}
+}
+
+func TestMissingRecordsAreRepairedWhileTheTwinExists(t *testing.T) {
+	t.Run("swap", func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "store.db")
+
+		in(t, false, func(w *world) {
+			file, err := diskstore.Open(path, diskstore.Options{}) // a swap has a faster check for this type of store
+			w.check(err)
+
+			defer file.Close()
+
+			cfg := w.config("b", "1.1.0", node.Mirrors(1))
+			cfg.Store = file
+
+			a, b := w.Start(w.config("a", "1.0.0", node.Mirrors(1))), w.Start(cfg)
+			w.depositAll(a, "first", 1)
+			w.Advance(20 * time.Second)
+
+			w.removeAll(file)
+			w.WaitRollout(w.startRollout("1.1.0").Revision)
+			w.check(w.Stop(a))
+			w.wantFirstDeposit(b)
+			w.check(w.Stop(b))
+		})
+	})
+
+	t.Run("scrub", func(t *testing.T) {
+		in(t, false, func(w *world) {
+			a, _ := w.startPair()
+			w.removeAll(w.disk("a").Open())
+			w.Advance(time.Minute)
+
+			if got := w.repairs(a, "peer"); got != jars {
+				w.Errorf("%d repairs, want %d", got, jars)
+			}
+
+			w.wantFirstDeposit(a)
+		})
 	})
 }

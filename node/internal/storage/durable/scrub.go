@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -299,17 +300,21 @@ func (w *Writer) closeShard(ctx context.Context, shard segue.ShardID, rebuilt ui
 	return err
 }
 
-// findDamaged returns the processes whose records fail their checksums and, in a holed shard, those that are missing or
-// incomplete.
+// findDamaged returns the processes whose records fail their checksums, and the passive ones that the store lacks in their
+// version. In a holed shard it returns all that are missing or incomplete.
 func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed bool, pace func(bytes int)) ([]segue.Address, error) {
-	found := map[segue.Address]bool{}
+	due := versions{} // the least versions that the store must have; the scan removes those that it has
+
+	w.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
+		if holed {
+			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { due[addr] = 0 })
+			r.EachApart(func(addr segue.Address) { due[addr] = 0 })
+		}
+
+		handoff.EachPassive(r, func(addr segue.Address, ver uint64) { due[addr] = ver })
+	})
 
 	if holed {
-		w.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
-			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { found[addr] = true })
-			r.EachApart(func(addr segue.Address) { found[addr] = true })
-		})
-
 		if err := w.flushBounded(ctx); err != nil {
 			return nil, err
 		}
@@ -323,21 +328,16 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 			return nil, ctx.Err()
 		}
 
-		if !holed && w.file() != nil && w.file().Verify(ctx, shard) == nil { // much faster than a scan, and each swap waits for it
+		if !holed && w.looksIntact(ctx, shard, due) {
 			return nil, nil
 		}
 	}
 
 	err := w.scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), MaxBytes: scrubStep}, func(p *storedProcess) error {
-		damage := p.damage
-		if holed {
-			_, damage = w.revive(p)
-		}
-
-		delete(found, p.addr)
-
-		if damage != nil && !errors.Is(damage, handoff.ErrEntryFormat) {
-			found[p.addr] = true
+		if w.damaged(p, due[p.addr], holed) {
+			due[p.addr] = 0
+		} else {
+			delete(due, p.addr)
 		}
 
 		if pace != nil {
@@ -347,5 +347,37 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 		return nil
 	})
 
-	return slices.Collect(maps.Keys(found)), err
+	return slices.Collect(maps.Keys(due)), err
+}
+
+// damaged reports whether a stored process fails its checksums. In a holed shard, or if a version is due, its chain must also
+// be whole.
+func (w *Writer) damaged(p *storedProcess, due uint64, holed bool) bool {
+	if !holed && due == 0 {
+		return p.damage != nil
+	}
+
+	s, err := w.revive(p)
+	if err != nil {
+		return !errors.Is(err, handoff.ErrEntryFormat)
+	}
+
+	return s.Record.Ver < due
+}
+
+// looksIntact reports whether a shard passes its checksums and has the due processes. It does not compare their versions, and
+// so is much faster than a scan. Each swap waits for it.
+func (w *Writer) looksIntact(ctx context.Context, shard segue.ShardID, due versions) bool {
+	missing := len(due)
+
+	visit := func(key []byte) {
+		if missing > 0 && bytes.HasPrefix(key, []byte(processPrefix)) && bytes.IndexByte(key, 0) == len(key)-1 {
+			addr, _, _ := splitKey(key)
+			if _, isDue := due[addr]; isDue {
+				missing--
+			}
+		}
+	}
+
+	return w.file() != nil && w.file().Verify(ctx, shard, visit) == nil && missing == 0
 }
