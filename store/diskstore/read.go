@@ -92,7 +92,7 @@ func checkGap(records *bbolt.Bucket, at []byte) error {
 
 // Scan implements [store.Reader].
 func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (page store.Page, err error) {
-	err = s.read(ctx, func(v snapshot) error { return scan(v, shard, q, &page) })
+	err = s.read(ctx, func(v snapshot) error { return s.scan(v, shard, q, &page) })
 
 	return page, err
 }
@@ -113,18 +113,23 @@ func (s *Store) Verify(ctx context.Context, shard segue.ShardID, visit func(key 
 			return damage == nil
 		})
 
-		return cmp.Or(err, damage)
+		return cmp.Or(err, s.checkCounts(v, from, to), damage)
 	})
 }
 
-func scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) error {
+func (s *Store) scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) error {
 	start, end := q.Bounds()
 	from, to := storedRange(shard, start, end)
 	limit, size := q.Limits()
 
-	var damage error
+	var (
+		damage error
+		last   []byte
+	)
 
 	err := v.each(from, to, func(key, sealed []byte) bool {
+		last = key
+
 		page.More = len(page.Records) == limit || size <= 0
 		if page.More {
 			return false
@@ -149,5 +154,9 @@ func scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) erro
 		return true
 	})
 
-	return cmp.Or(err, damage)
+	if page.More || damage != nil {
+		to = last
+	}
+
+	return cmp.Or(err, s.checkCounts(v, from, to), damage)
 }

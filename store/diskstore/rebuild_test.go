@@ -203,3 +203,45 @@ func TestRebuildFreesTheSpaceOfAnInterruptedOne(t *testing.T) {
 		t.Errorf("the unfinished file still takes the space that a rebuild needs: %v", err)
 	}
 }
+
+func TestDamagedRecordCountIsNotAbsence(t *testing.T) {
+	t.Parallel()
+
+	const countAt = 10 // in a page's header
+
+	content, ops := filled(t)
+
+	for at := 2 * pageSize; at < len(bytes.TrimRight(content, "\x00")); at += pageSize {
+		if !bytes.Contains(content[at:][:pageSize], key(0)[:1]) {
+			continue
+		}
+
+		damaged := slices.Clone(content)
+		damaged[at+countAt] &= damaged[at+countAt] - 1
+
+		path := filepath.Join(t.TempDir(), "store")
+		check(t, os.WriteFile(path, damaged, 0o600))
+
+		s, err := diskstore.Open(path, diskstore.Options{})
+		if errors.Is(err, store.ErrDamaged) {
+			continue
+		}
+
+		check(t, err)
+
+		page, err := s.Scan(t.Context(), 0, store.Query{Limit: len(ops)})
+		if err == nil && len(page.Records) < len(ops) {
+			t.Errorf("Scan returned %d of %d records with a damaged page at %d", len(page.Records), len(ops), at)
+		}
+
+		if verified := s.Verify(t.Context(), 0, func([]byte) {}); (verified == nil) != (err == nil) {
+			t.Errorf("Verify = %v, but Scan = %v", verified, err)
+		}
+
+		var damage diskstore.Damage
+
+		check(t, s.Rebuild(t.Context(), markInto(&damage)))
+		wantAccounted(t, s, ops, &damage)
+		check(t, s.Close())
+	}
+}

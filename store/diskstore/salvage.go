@@ -3,8 +3,8 @@ package diskstore
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 	"math"
-	"os"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -26,7 +26,7 @@ type Gap struct {
 
 // A salvage reads one bucket of a damaged file, in key order.
 type salvage struct {
-	file  *os.File // nil if it is missing
+	file  io.ReaderAt // nil if it is missing
 	size  int64
 	yield func(key, value []byte) bool // reports whether the record is intact
 
@@ -87,7 +87,12 @@ func (s *salvage) visit(page, lo, hi []byte) {
 		return
 	}
 
-	switch flags, count := binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:])); {
+	flags, count, implied := pageHead(page)
+	if pageHeader+implied*leafElement <= len(page) { // either may be the damaged one, and a surplus element only adds a gap
+		count = max(count, implied)
+	}
+
+	switch {
 	case pageHeader+count*leafElement > len(page):
 		s.skip(lo)
 	case flags == leafFlag:
