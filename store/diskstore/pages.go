@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"sort"
+	"unsafe"
 
 	"github.com/segue-cluster/segue/store"
 )
 
 // A cursor trusts the count of elements in a page's header, and silently omits the records beyond a count that is too low.
 // The count is redundant, because the first key begins where the elements end.
+
+const maxDepth = 64 // of the B+tree; a damaged page may refer to itself
 
 var errCountDamaged = fmt.Errorf("%w: the header of a page does not match its content", store.ErrDamaged)
 
@@ -28,45 +32,41 @@ func pageHead(page []byte) (flags uint16, count, implied int) {
 	return flags, count, implied
 }
 
-// checkCounts verifies the headers of the pages that have the keys from one up to another. The caller holds s.swap.
-func (s *Store) checkCounts(v snapshot, from, to []byte) error {
-	root := uint64(v.records.Root())
-	if root == 0 || s.db.IsReadOnly() { // the bucket has no page of its own, or is opened to save what is left
+// checkCounts verifies the headers of the pages that have the keys from one up to another.
+func (v snapshot) checkCounts(from, to []byte) error {
+	tx, root := v.records.Tx(), uint64(v.records.Root())
+	if root == 0 || tx.DB().IsReadOnly() { // the bucket has no page of its own, or is opened to save what is left
 		return nil
 	}
 
-	walk := salvage{file: &s.file, size: v.records.Tx().Size(), visited: map[uint64]bool{}}
-	if !walk.countsMatch(root, from, to) {
+	// A system call for each page would cost several times as much as the scan.
+	file := unsafe.Slice((*byte)(unsafe.Add(nil, tx.DB().Info().Data)), tx.Size()) //nolint:gosec // mapped until tx ends
+	if !countsMatch(file, root, from, to, 0) {
 		return errCountDamaged
 	}
 
 	return nil
 }
 
-func (s *salvage) countsMatch(id uint64, from, to []byte) bool {
-	head := make([]byte, pageHeader+leafElement)
-	if _, err := s.file.ReadAt(head, int64(id)*pageSize); err != nil {
+func countsMatch(file []byte, id uint64, from, to []byte, depth int) bool {
+	if id >= uint64(len(file)/pageSize) || depth > maxDepth {
 		return false
 	}
 
-	flags, count, implied := pageHead(head)
+	page := file[id*pageSize:]
+
+	flags, count, implied := pageHead(page)
 	if flags != branchFlag || count != implied {
 		return count == implied
 	}
 
-	page := s.page(id)
-	if len(page) < pageHeader+count*branchElement {
-		return false
-	}
+	key := func(i int) []byte { return branchKey(page[pageHeader+i*branchElement:]) }
 
-	for i := range count {
-		element := page[pageHeader+i*branchElement:]
+	// Each child has the keys from its own up to that of the next. The first also has any lower ones.
+	first := sort.Search(max(count-1, 0), func(i int) bool { return bytes.Compare(key(i+1), from) > 0 })
 
-		switch {
-		case i+1 < count && bytes.Compare(branchKey(element[branchElement:]), from) <= 0:
-		case i > 0 && bytes.Compare(branchKey(element), to) >= 0:
-			return true
-		case !s.countsMatch(binary.NativeEndian.Uint64(element[8:]), from, to):
+	for i := first; i < count && (i == first || bytes.Compare(key(i), to) < 0); i++ {
+		if !countsMatch(file, binary.NativeEndian.Uint64(page[pageHeader+i*branchElement+8:]), from, to, depth+1) {
 			return false
 		}
 	}

@@ -92,7 +92,7 @@ func checkGap(records *bbolt.Bucket, at []byte) error {
 
 // Scan implements [store.Reader].
 func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (page store.Page, err error) {
-	err = s.read(ctx, func(v snapshot) error { return s.scan(v, shard, q, &page) })
+	err = s.read(ctx, func(v snapshot) error { return scan(v, shard, q, &page) })
 
 	return page, err
 }
@@ -113,11 +113,11 @@ func (s *Store) Verify(ctx context.Context, shard segue.ShardID, visit func(key 
 			return damage == nil
 		})
 
-		return cmp.Or(err, s.checkCounts(v, from, to), damage)
+		return cmp.Or(err, v.checkCounts(from, to), damage)
 	})
 }
 
-func (s *Store) scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) error {
+func scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) error {
 	start, end := q.Bounds()
 	from, to := storedRange(shard, start, end)
 	limit, size := q.Limits()
@@ -158,5 +158,5 @@ func (s *Store) scan(v snapshot, shard segue.ShardID, q store.Query, page *store
 		to = last
 	}
 
-	return cmp.Or(err, s.checkCounts(v, from, to), damage)
+	return cmp.Or(err, v.checkCounts(from, to), damage)
 }

@@ -3,8 +3,8 @@ package diskstore
 import (
 	"bytes"
 	"encoding/binary"
-	"io"
 	"math"
+	"os"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -26,7 +26,7 @@ type Gap struct {
 
 // A salvage reads one bucket of a damaged file, in key order.
 type salvage struct {
-	file  io.ReaderAt // nil if it is missing
+	file  *os.File // nil if it is missing
 	size  int64
 	yield func(key, value []byte) bool // reports whether the record is intact
 

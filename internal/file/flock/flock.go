@@ -17,6 +17,3 @@ func (f *File) Open(name string, flag int, mode os.FileMode) (*os.File, error) {
 
 	return f.opened, err
 }
-
-// ReadAt implements [io.ReaderAt].
-func (f *File) ReadAt(b []byte, offset int64) (int, error) { return f.opened.ReadAt(b, offset) }
