@@ -56,7 +56,7 @@ func (s *Subsystem) storedStandings() map[segue.ShardID]coverage.Standing {
 	for id, own := range stored {
 		standing, checkpointed := saved[id]
 		if own.Lacking { // the passive processes may lack writes, so a final copy on another node is better
-			standing.Final, standing.Doubtful, standing.Lacking = false, true, true
+			standing = coverage.Standing{Position: standing.Position, Doubtful: true, Lacking: true}
 		}
 
 		if checkpointed && (!own.Lacking || own.Position.Known()) {
