@@ -187,6 +187,8 @@ func (w *Writer) deleteSetAside(ctx context.Context) {
 func (w *Writer) repairShard(ctx context.Context, shard segue.ShardID) {
 	backoff := clock.Backoff{Min: minRetry, Max: maxRepairRetry}
 
+	clock.Pause(ctx, minRetry) // the host may still be encoding the processes that the last check has mended
+
 	for reported := false; ; {
 		err := w.checkShard(ctx, shard, nil)
 
