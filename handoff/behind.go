@@ -25,17 +25,9 @@ func (d *Driver) Behind() map[segue.ShardID]coverage.Standing {
 	return copies
 }
 
-// shedBehind drops those copies while the node has no room for them.
-func (d *Driver) shedBehind() {
-	for _, s := range d.slots {
-		if !s.behind.Load() {
-			continue
-		}
-
-		if d.cfg.HasRoom() {
-			return
-		}
-
+// shedBehind drops such a copy if the node has no room for it.
+func (d *Driver) shedBehind(s *slot) {
+	if s.behind.Load() && !d.cfg.HasRoom() {
 		d.with(s.shard, func(r *Replica, _ Moment, out *Effects) { protocol.ShedBehind(r, out) })
 	}
 }

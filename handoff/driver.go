@@ -362,6 +362,7 @@ func (d *Driver) Restored(shard segue.ShardID, v View, saved *Saved) {
 
 			protocol.Restore(r, v, saved, at, out)
 		})
+		d.shedBehind(d.slots[shard])
 	} else {
 		d.appliedQuarantined(d.slots[shard], v, saved)
 	}

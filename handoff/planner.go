@@ -38,7 +38,10 @@ func (d *Driver) plan(ctx context.Context) {
 		case <-d.wake:
 			d.openSessions()
 		case <-tick.C:
-			d.shedBehind()
+			for _, s := range d.slots {
+				d.shedBehind(s)
+			}
+
 			d.openSessions()
 		}
 	}
