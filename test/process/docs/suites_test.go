@@ -103,7 +103,7 @@ func TestEverySectionRunsAlwaysOrInOneGroup(t *testing.T) {
 		t.Errorf(".ci/rotation has %d groups, want at most %d", len(groups), maxGroups)
 	}
 
-	always := []string{"api", "build", "demo-released", "e2e", "features", "lint", "scenarios", "swarm", "tests", "tutorial"}
+	always := []string{"api", "build", "demo-released", "e2e", "features", "lint", "scenarios", "sick", "swarm", "tests", "tutorial"}
 	if got := slices.Sorted(maps.Keys(ungrouped)); !slices.Equal(got, always) {
 		t.Errorf("the sections in no group of .ci/rotation are %q, want %q", got, always)
 	}

@@ -125,7 +125,7 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 
 // checkHead marks a process without a snapshot as damaged, if its updates may have been appended to a chain that a rebuild has lost.
 func (w *Writer) checkHead(ctx context.Context, home segue.ShardID, p *storedProcess) error {
-	if p.head || p.damage != nil {
+	if headless := !p.head && p.damage == nil; !headless {
 		return nil
 	}
 
