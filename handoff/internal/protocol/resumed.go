@@ -3,22 +3,16 @@ package protocol
 import (
 	"slices"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
-// A resumption is the position from which an owner has loaded a shard that lacked nothing but later async writes.
-type resumption struct {
-	epoch segue.Epoch // of the load
-	from  coverage.Position
-}
-
-// noteResumption records the position of a load, given its verdict.
+// noteResumption records the position from which an owner has loaded a shard, if the verdict is that it lacked nothing but later
+// async writes. The position holds until the owner changes.
 func (r *Replica) noteResumption(l *Loaded, v *coverage.Verdict) {
-	r.disk.resumed = resumption{}
+	r.disk.resumed = coverage.Position{}
 
 	if l.Marker == MarkerComplete && v.Unlisted == "" && len(v.Missing) == 0 && !slices.ContainsFunc(v.Lost, coverage.BeyondAsync) {
-		r.disk.resumed = resumption{r.view.Epoch, l.Coverage.Position}
+		r.disk.resumed = l.Coverage.Position
 	}
 }
 
@@ -33,5 +27,5 @@ func Includes(r *Replica, at coverage.Position) bool {
 
 	own := r.disk.resumed
 
-	return Opened(r) && !r.view.Lossy && own.epoch == r.view.Epoch && at.Known() && own.from.Epoch == at.Epoch && !own.from.Behind(at)
+	return Opened(r) && !r.view.Lossy && at.Known() && own.Epoch == at.Epoch && !own.Behind(at)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/internal/shard/disposal"
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
@@ -18,8 +19,8 @@ type storedCopy struct {
 	withheld map[segue.Address][]Write // writes that a target may not issue to a shared store until the commit
 	saving   map[segue.Address]bool    // processes whose stored state is outdated, and that wait to be stored whole
 	unstored map[segue.Address]bool    // processes whose last change this node cannot store
-	resumed  resumption
-	covered  summary // of the stored coverage; zero if that must be written
+	resumed  coverage.Position         // see [Includes]
+	covered  summary                   // of the stored coverage; zero if that must be written
 
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none
@@ -59,6 +60,7 @@ func (r *Replica) track(former *view.View) {
 
 	if former.Owner != r.view.Owner {
 		r.disk.former = former.Owner
+		r.disk.resumed = coverage.Position{}
 		r.disk.covered = summary{}
 	}
 
