@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -26,7 +27,8 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 
 		voters++
 
-		if m, member := t.Members[s.ID]; s.ID == w.c.id || !member || w.c.leases.InContact(&m, w.c.leases.now()) || w.c.rejoins(&m) {
+		m, member := t.Members[s.ID]
+		if s.ID == w.c.id || !member || w.c.leases.InContact(&m, w.c.leases.now()) || w.c.rejoins(&m) || w.c.rejoinsSlowly(&m) {
 			heard++
 		}
 	}
@@ -38,6 +40,13 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 	w.c.leases.ResetSilence(w.c.leases.now())
 
 	return true
+}
+
+// rejoinsSlowly reports whether gossip shows that a member has restarted, while slow disks make each request to join outlast a lease.
+func (c *Cluster) rejoinsSlowly(m *ownership.Member) bool {
+	return c.DiskAllowance() >= c.cfg.Lease && slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool {
+		return g.Node == m.Node && g.Start != m.Start && g.Status.Live()
+	})
 }
 
 // resignIfUnfit transfers leadership if this leader is partially partitioned, or if it is sick and another voter is known not to be.
