@@ -254,5 +254,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 		r.replacement.phase = phaseProposed
 		out.add(Effect{Kind: EffectCommit, Session: r.session.ID})
 		probeAdoption(r)
+	case OpensForOwner(r):
+		probeAdoption(r)
 	}
 }
