@@ -120,8 +120,8 @@ func (w *Writer) Scrub(ctx context.Context) {
 // scrubAll makes one paced pass.
 func (w *Writer) scrubAll(ctx context.Context) {
 	read := 0
-	pace := func(bytes int) {
-		read += bytes
+	pace := func(size int) {
+		read += size
 		if read >= scrubStep {
 			clock.Pause(ctx, time.Duration(read)*time.Second/scrubRate)
 			read = 0
@@ -236,7 +236,7 @@ func (w *Writer) verifySwap(ctx context.Context, shard segue.ShardID, id segue.S
 
 // checkShard reads a stored shard, and starts to repair its damaged processes. It returns nil only if it found none. Without
 // pace, it counts as one of the concurrent reads.
-func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(bytes int)) error {
+func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(size int)) error {
 	var (
 		damaged []segue.Address
 		holed   bool
@@ -304,7 +304,7 @@ func (w *Writer) closeShard(ctx context.Context, shard segue.ShardID, rebuilt ui
 
 // findDamaged returns the processes whose records fail their checksums, and the passive ones that the store lacks in their
 // version. In a holed shard it returns all that are missing or incomplete.
-func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed bool, pace func(bytes int)) ([]segue.Address, error) {
+func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed bool, pace func(size int)) ([]segue.Address, error) {
 	due := versions{} // the least versions that the store must have; the scan removes those that it has
 
 	w.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
