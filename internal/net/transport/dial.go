@@ -103,7 +103,7 @@ func (t *Transport) connect(ctx context.Context, node segue.NodeID, addr, proto 
 	})
 
 	if _, relayed := raw.(tunnel); !relayed && !node.IsZero() && time.Since(began) >= slowHandshake {
-		t.relayedNodes.noteSlow(node, time.Now())
+		t.relayedNodes.slow.add(node, time.Now())
 	}
 
 	if err != nil {

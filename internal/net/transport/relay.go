@@ -97,7 +97,7 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 // direct tries only the direct route, for at most headStart. It fails at once if the node was recently reached
 // through a relay, or only slowly.
 func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
-	if now := time.Now(); t.relayedNodes.due(node, now) || t.relayedNodes.isSlow(node, now) {
+	if now := time.Now(); t.relayedNodes.due(node, now) || t.relayedNodes.slow.has(node, now) {
 		return nil, errNoHeadStart
 	}
 
@@ -111,7 +111,7 @@ var errNoHeadStart = errors.New("a direct connection to the node failed recently
 
 // afterRefusal tries the relays for a node whose address refused a connection. It returns the refusal if they fail.
 func (t *Transport) afterRefusal(ctx context.Context, node segue.NodeID, addr string, refusal error) (net.Conn, error) {
-	if t.relayedNodes.isDown(node, time.Now()) {
+	if t.relayedNodes.down.has(node, time.Now()) {
 		return nil, refusal
 	}
 
@@ -121,7 +121,7 @@ func (t *Transport) afterRefusal(ctx context.Context, node segue.NodeID, addr st
 	raw, err := t.dialAnyRoute(limited, node, addr)
 	if err != nil {
 		if ctx.Err() == nil {
-			t.relayedNodes.noteDown(node, time.Now())
+			t.relayedNodes.down.add(node, time.Now())
 		}
 
 		return nil, refusal
@@ -143,7 +143,7 @@ func (t *Transport) dialAnyRoute(ctx context.Context, node segue.NodeID, addr st
 
 	ways := []func(context.Context) (net.Conn, error){
 		func(ctx context.Context) (net.Conn, error) {
-			if len(relays) > 0 && t.relayedNodes.isSlow(node, time.Now()) {
+			if len(relays) > 0 && t.relayedNodes.slow.has(node, time.Now()) {
 				clock.Pause(ctx, headStart)
 			}
 

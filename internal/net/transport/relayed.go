@@ -14,15 +14,19 @@ import (
 type relayedNodes struct {
 	logger *slog.Logger
 
-	mu    sync.Mutex
+	down marks // a refusal is final, because the relays failed too
+	slow marks // a handshake on the direct route was slow
+
+	mu    sync.Mutex                 // guards the field below
 	until map[segue.NodeID]time.Time // expiry times; an expired entry still means that the last dial was relayed
-	down  map[segue.NodeID]time.Time // until when a refusal is final, because the relays failed too
-	slow  map[segue.NodeID]time.Time // until when the direct route counts as slow
 }
 
 func newRelayedNodes(l *slog.Logger) *relayedNodes {
 	return &relayedNodes{
-		logger: l, until: map[segue.NodeID]time.Time{}, down: map[segue.NodeID]time.Time{}, slow: map[segue.NodeID]time.Time{},
+		logger: l,
+		until:  map[segue.NodeID]time.Time{},
+		down:   marks{ttl: refusalTTL, until: map[segue.NodeID]time.Time{}},
+		slow:   marks{ttl: slowTTL, until: map[segue.NodeID]time.Time{}},
 	}
 }
 
@@ -82,36 +86,25 @@ func (d *relayedNodes) note(node segue.NodeID, raw net.Conn, now time.Time) {
 	}
 }
 
-// noteDown records that a node refused a connection, and that no relay reached it.
-func (d *relayedNodes) noteDown(node segue.NodeID, now time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// marks is a set of nodes, each of which stays in it for a fixed time.
+type marks struct {
+	ttl time.Duration
 
-	maps.DeleteFunc(d.down, func(_ segue.NodeID, until time.Time) bool { return now.After(until) })
-	d.down[node] = now.Add(refusalTTL)
+	mu    sync.Mutex // guards the field below
+	until map[segue.NodeID]time.Time
 }
 
-// isDown reports whether noteDown was called for a node within refusalTTL.
-func (d *relayedNodes) isDown(node segue.NodeID, now time.Time) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (m *marks) add(node segue.NodeID, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 
-	return now.Before(d.down[node])
+	maps.DeleteFunc(m.until, func(_ segue.NodeID, until time.Time) bool { return now.After(until) })
+	m.until[node] = now.Add(m.ttl)
 }
 
-// noteSlow records that a handshake on the direct route to a node was slow.
-func (d *relayedNodes) noteSlow(node segue.NodeID, now time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (m *marks) has(node segue.NodeID, now time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 
-	maps.DeleteFunc(d.slow, func(_ segue.NodeID, until time.Time) bool { return now.After(until) })
-	d.slow[node] = now.Add(slowTTL)
-}
-
-// isSlow reports whether noteSlow was called for a node within slowTTL.
-func (d *relayedNodes) isSlow(node segue.NodeID, now time.Time) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	return now.Before(d.slow[node])
+	return now.Before(m.until[node])
 }
