@@ -170,7 +170,7 @@ func (d *decider) behind(o *orphan) (keeper segue.NodeID, kept coverage.Standing
 	return keeper, kept, found
 }
 
-// resumeBehind gives a shard to the keeper of a copy that is behind, once the log has the loss of the later writes. The record makes
+// resumeBehind gives a shard to the node with a copy that is behind, once the log has the loss of the later writes. The record makes
 // the shard refuse absent keys, because the copy may lack processes even if it has as many as the owner had.
 func (d *decider) resumeBehind(o *orphan, keeper segue.NodeID, missing uint64) {
 	names := []string{coverage.LaterWrites, string(coverage.NotReceived)}

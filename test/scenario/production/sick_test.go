@@ -101,6 +101,7 @@ func (w *ward) writeAll(via *testcluster.Node) time.Duration {
 	return time.Since(began)
 }
 
+// writeFor keeps writing for a span of simulated time, with a pause between rounds as a client would make.
 func (w *ward) writeFor(span time.Duration, via *testcluster.Node) {
 	for began := time.Now(); time.Since(began) < span; time.Sleep(200 * time.Millisecond) {
 		w.writeAll(via)

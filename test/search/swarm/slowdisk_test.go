@@ -63,7 +63,7 @@ func (w *world) delayLog(m *machine, r *run) {
 // awaitDisk blocks a running node while its disk stalls.
 func (m *machine) awaitDisk(r *run) {
 	for m.stalls.Load() > 0 && r.launched.Load() != nil && !r.killed.Load() {
-		time.Sleep(tickTime)
+		time.Sleep(tickTime) // simulated time; neither the end of a stall nor a kill sends a signal
 	}
 }
 
