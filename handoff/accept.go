@@ -49,6 +49,15 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	}
 
 	from := Peer{Node: peer, Inc: hello.FromInc}
+
+	// A source that repeats HELLO must resume the stream of the first one instead.
+	id := greeting{from, hello.Session}
+	if !d.beginGreeting(id) {
+		return fmt.Errorf("repeated hello for session %d: %w", hello.Session, segue.ErrRetry)
+	}
+
+	defer d.endGreeting(id)
+
 	if err := d.ready(ctx, l, from, hello); err != nil {
 		return err
 	}
@@ -58,7 +67,7 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	st.compares.Store(speaks(conn, frame.CompareVersion))
 
 	if speaks(conn, resumeVersion) {
-		st.resumable(l, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, received) })
+		st.resumable(ctx, l, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, received) })
 	}
 
 	d.mu.Lock()
@@ -92,6 +101,30 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	<-writer
 
 	return err
+}
+
+// A greeting identifies the HELLO of a session.
+type greeting struct {
+	from    Peer
+	session segue.SessionID
+}
+
+// beginGreeting records that a HELLO is being served. It reports false if the same one already is.
+func (d *Driver) beginGreeting(g greeting) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	repeated := d.greetings[g]
+	d.greetings[g] = true
+
+	return !repeated
+}
+
+func (d *Driver) endGreeting(g greeting) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	delete(d.greetings, g)
 }
 
 // drained tells the replicas of the shards that their stream, which was full, has capacity again.

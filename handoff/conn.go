@@ -19,13 +19,9 @@ import (
 // readOut is how long a replaced connection is still read, so that data in flight need not be resent.
 const readOut = 10 * time.Millisecond
 
-// maxEmptyConns limits the consecutive connections that may break without carrying any data.
-const maxEmptyConns = 10
-
 var (
-	errBroken     = errors.New("the connection broke")
-	errGap        = errors.New("the missing data is no longer in the retransmission buffer")
-	errNoProgress = errors.New("the connection keeps failing")
+	errBroken = errors.New("the connection broke")
+	errGap    = errors.New("the missing data is no longer in the retransmission buffer")
 )
 
 // resumableConn is one end of a stream's connection. If the connection breaks and both ends support resumption, a
@@ -62,8 +58,6 @@ type resumableConn struct {
 	sent         retransmit.Buffer
 	next         uint64       // position of the first byte not yet written to conn
 	pings        uint64       // acknowledgments that the peer has sent
-	emptyConns   int          // consecutive connections that broke without carrying data
-	mark         uint64       // total bytes received by both ends when conn began
 	acknowledged uint64       // bytes that the peer's last ping reported
 	readerDone   bool         // the reader has exited, so a broken connection is not replaced
 	offered      *resumeOffer // at the target: a new connection from the source that waits to replace conn
@@ -373,8 +367,6 @@ func (l *resumableConn) resume() error {
 	case err != nil:
 	case !l.sent.Has(position):
 		err = errGap
-	default:
-		err = l.progress(received + position)
 	}
 
 	if err == nil {
@@ -402,20 +394,6 @@ func (l *resumableConn) resume() error {
 	}
 
 	return err
-}
-
-// progress fails if too many connections broke before they had carried anything.
-func (l *resumableConn) progress(mark uint64) error {
-	if mark != l.mark {
-		l.mark, l.emptyConns = mark, 0
-	} else {
-		l.emptyConns++
-		if l.emptyConns >= maxEmptyConns {
-			return errNoProgress
-		}
-	}
-
-	return nil
 }
 
 // end closes the stream. If it is still connected, end sends the reason to the peer, which then does not wait for

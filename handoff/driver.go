@@ -105,16 +105,17 @@ type Driver struct {
 	stopped   atomic.Bool            // Run has ended, so no further frame is sent
 	fault     atomic.Pointer[string] // see [Driver.SetStorageFault]
 
-	mu       sync.Mutex // guards the fields below
-	applied  uint64
-	advanced chan struct{} // closed when applied grows
-	sessions map[segue.NodeID]*session
-	served   map[*stream]bool // incoming streams, and the outgoing streams of pairings
-	lastID   segue.SessionID
-	running  context.Context
-	early    []func(context.Context) // spawned before Run
-	closing  bool                    // Run takes no more goroutines
-	group    sync.WaitGroup
+	mu        sync.Mutex // guards the fields below
+	applied   uint64
+	advanced  chan struct{} // closed when applied grows
+	sessions  map[segue.NodeID]*session
+	served    map[*stream]bool  // incoming streams, and the outgoing streams of pairings
+	greetings map[greeting]bool // the HELLO frames that are being served
+	lastID    segue.SessionID
+	running   context.Context
+	early     []func(context.Context) // spawned before Run
+	closing   bool                    // Run takes no more goroutines
+	group     sync.WaitGroup
 }
 
 // slot holds this node's replica of one shard or of one quarantined process. For a quarantined process, home is
@@ -178,6 +179,7 @@ func NewDriver(cfg Config) (*Driver, error) {
 	d := &Driver{
 		cfg: cfg, wake: make(chan struct{}, 1), effects: sync.Pool{New: func() any { return new(Effects) }},
 		advanced: make(chan struct{}), sessions: map[segue.NodeID]*session{}, served: map[*stream]bool{},
+		greetings: map[greeting]bool{},
 	}
 
 	for i := range segue.ShardID(cfg.Shards + MaxQuarantined) {

@@ -1,9 +1,12 @@
 package handoff
 
 import (
+	"bytes"
+	"context"
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -216,4 +219,91 @@ func TestStreamIsNotResumed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An abort would end the mirror, so a move to it outlasts connections that break in the greeting, or that carry nothing.
+func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
+	blameless := func(_ int, cfg *Config) { cfg.Blame = func(context.Context, Peer) error { return nil } }
+
+	for name, tt := range map[string]struct {
+		broken int32 // the number of connections
+		wrap   func(net.Conn) net.Conn
+	}{
+		"HELLO is cut":              {3, func(conn net.Conn) net.Conn { return &frayed{Conn: conn, left: 10} }},
+		"WELCOME is cut":            {3, func(conn net.Conn) net.Conn { return &deaf{conn} }},
+		"connections carry nothing": {3 * maxEmptyConns, func(conn net.Conn) net.Conn { return &oneFrame{Conn: conn} }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in(t, blameless, func(c *testCluster) {
+				c.version = resumeVersion
+
+				procs := addresses(20)
+				k := newClient(c, 1)
+				c.populate(k, procs)
+				c.baked()
+
+				var dials atomic.Int32
+
+				c.nodes[nodeB].wrap = func(conn net.Conn) net.Conn {
+					if dials.Add(1) > tt.broken {
+						return conn
+					}
+
+					return tt.wrap(conn)
+				}
+
+				c.assign(nodeA)
+				c.await("all shards are back", 20*time.Second, func() bool { return c.owned(nodeA) == testShards })
+				c.verify([]*client{k}, procs)
+
+				if len(c.reasons) > 0 || dials.Load() <= tt.broken {
+					t.Errorf("%d dials; aborts: %q", dials.Load(), c.reasons)
+				}
+			})
+		})
+	}
+}
+
+// deaf is a connection that breaks when the first answer arrives.
+type deaf struct{ net.Conn }
+
+func (d *deaf) Read(b []byte) (int, error) {
+	_, _ = d.Conn.Read(b)
+	d.Close()
+
+	return 0, errCut
+}
+
+// oneFrame is a connection that breaks once it has carried one frame each way.
+type oneFrame struct {
+	net.Conn
+
+	answer *bytes.Reader
+	writes atomic.Int32
+}
+
+func (o *oneFrame) Write(b []byte) (int, error) {
+	if o.writes.Add(1) > 1 {
+		return 0, errCut
+	}
+
+	return o.Conn.Write(b)
+}
+
+func (o *oneFrame) Read(b []byte) (int, error) {
+	if o.answer == nil {
+		t, payload, err := wire.ReadOne(o.Conn)
+		if err != nil {
+			return 0, err
+		}
+
+		encoded, err := wire.AppendFrame(nil, t, payload)
+		if err != nil {
+			return 0, err
+		}
+
+		o.answer = bytes.NewReader(encoded)
+	}
+
+	return o.answer.Read(b)
 }

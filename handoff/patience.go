@@ -3,6 +3,7 @@ package handoff
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -85,4 +86,21 @@ func (e *farEnd) whileAwaited(ctx context.Context, least time.Duration, expired 
 		cancel(nil)
 		<-done
 	}
+}
+
+// retryEmpty returns nil if a stream whose connections keep breaking without carrying data is worth another one.
+func (e *farEnd) retryEmpty(ctx context.Context) error {
+	switch e.stake() {
+	case protocol.NoStake:
+		return errNoProgress
+	case protocol.OwnersStake:
+		if err := e.d.cfg.Blame(ctx, e.peer); err != nil {
+			return fmt.Errorf("%w, and %w", errNoProgress, err)
+		}
+	case protocol.FollowersStake:
+	}
+
+	clock.Pause(ctx, blamePause)
+
+	return context.Cause(ctx)
 }

@@ -21,11 +21,14 @@ const (
 	resumeVersion = 2
 	// The time between two tries to resume a stream.
 	redialPause = 10 * time.Millisecond
+	// The number of consecutive connections that may break without carrying any data, unless a mirror depends on the stream.
+	maxEmptyConns = 10
 )
 
 var (
-	errRefused  = errors.New("the target abandoned the stream")
-	errDeserted = errors.New("the source did not reconnect")
+	errRefused    = errors.New("the target abandoned the stream")
+	errNoProgress = errors.New("the connection keeps failing")
+	errDeserted   = errors.New("the source did not reconnect")
 )
 
 // speaks reports whether the negotiated protocol version of a connection is at least version.
@@ -40,44 +43,39 @@ func speaks(conn net.Conn, version uint32) bool {
 type renewal func(received uint64) (net.Conn, uint64, error)
 
 // resumable lets a stream survive a broken connection.
-func (s *stream) resumable(l *resumableConn, renew renewal) {
+func (s *stream) resumable(ctx context.Context, l *resumableConn, renew renewal) {
+	var (
+		mark  uint64 // total bytes received by both ends when the last connection began
+		empty int    // consecutive connections that broke without carrying data
+	)
+
 	l.session = s.far.session
 	l.renewed = func() { s.sendRaw(l.ping()) }
 	l.renew = func(received uint64) (net.Conn, uint64, error) {
 		s.far.interrupted(l.lastBreak())
 
-		conn, position, err := renew(received)
-		if err == nil {
-			s.far.interrupted(nil)
+		if empty >= maxEmptyConns {
+			if err := s.far.retryEmpty(ctx); err != nil {
+				return nil, 0, err
+			}
 		}
 
-		return conn, position, err
+		conn, position, err := renew(received)
+		if err != nil {
+			return nil, 0, err
+		}
+
+		empty++
+		if received+position != mark {
+			mark, empty = received+position, 0
+		}
+
+		s.far.interrupted(nil)
+
+		return conn, position, nil
 	}
 
 	s.line.Store(l)
-}
-
-// dial connects to the target. If an abort would end the shard's mirror, it tries again until the target is known to be at fault.
-func (x *session) dial(ctx context.Context) (net.Conn, error) {
-	for {
-		conn, err := x.d.cfg.Dial(ctx, x.to.Node)
-		if err == nil || x.pairs || errors.Is(err, syscall.ECONNREFUSED) || !x.toMirror() {
-			return conn, err
-		}
-
-		if x.d.cfg.Blame(ctx, x.to) != nil || !clock.Pause(ctx, blamePause) {
-			return nil, err
-		}
-	}
-}
-
-// toMirror reports whether the session moves a shard to its mirror, and [Config].Blame can judge that node.
-func (x *session) toMirror() (is bool) {
-	for _, shard := range x.shards {
-		x.d.Inspect(shard, func(r *Replica) { is = is || protocol.BorrowView(r).Mirror == x.to })
-	}
-
-	return is && x.d.cfg.Blame != nil
 }
 
 // redial reconnects the source's stream. It fails at once if the target has abandoned the stream or refuses the

@@ -179,7 +179,12 @@ func (x *session) run(ctx context.Context, epochs []ShardEpoch) {
 
 // establish opens the session and its stream.
 func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
-	ctx, cancel := context.WithTimeout(ctx, x.d.cfg.OpenTimeout+x.d.cfg.DiskAllowance())
+	limit := x.d.cfg.OpenTimeout + x.d.cfg.DiskAllowance()
+	if x.toMirror() {
+		limit += maxPatience
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	opened, err := x.propose(ctx, epochs)
@@ -198,12 +203,7 @@ func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
 		return err
 	}
 
-	conn, err := x.dial(ctx)
-	if err != nil {
-		return err // the error already names the peer
-	}
-
-	return x.greet(ctx, conn, hellos)
+	return x.greet(ctx, hellos)
 }
 
 // propose asks Raft to open the session, retries until the outcome is known, and reports for which shards it is
@@ -251,7 +251,7 @@ func (x *session) hellos(ctx context.Context) ([]segue.ShardID, error) {
 }
 
 // greet sends HELLO, waits for WELCOME and starts the stream.
-func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.ShardID) error {
+func (x *session) greet(ctx context.Context, shards []segue.ShardID) error {
 	index := uint64(0)
 	for _, shard := range shards {
 		x.d.Inspect(shard, func(r *Replica) { index = max(index, r.Session().Index) })
@@ -265,14 +265,12 @@ func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.Shard
 		return fmt.Errorf("hello: %w", err)
 	}
 
-	deadline, _ := ctx.Deadline()
-	l := newResumableConn(conn, time.Until(deadline))
-
-	answer, err := exchange(l, hello)
-	if err == nil {
-		err = x.welcomed(ctx, answer, shards)
+	l, answer, err := x.connect(ctx, hello)
+	if err != nil {
+		return err
 	}
 
+	err = x.welcomed(ctx, answer, shards)
 	if err == nil && x.standby {
 		err = x.standbyReady(&answer)
 	}
@@ -286,24 +284,6 @@ func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.Shard
 	}
 
 	return err
-}
-
-// exchange sends HELLO and reads WELCOME.
-func exchange(l *resumableConn, hello []byte) (frame.WelcomeBody, error) {
-	if _, err := l.Write(hello); err != nil {
-		return frame.WelcomeBody{}, fmt.Errorf("hello: %w", err)
-	}
-
-	t, payload, err := l.frame()
-	if err != nil {
-		return frame.WelcomeBody{}, fmt.Errorf("welcome: %w", err)
-	}
-
-	if t != wire.Welcome {
-		return frame.WelcomeBody{}, fmt.Errorf("the target responded to HELLO with %s: %w", t, segue.ErrUnsupported)
-	}
-
-	return frame.DecodeBody[frame.WelcomeBody](t, payload)
 }
 
 // welcomed checks what the target answered.
@@ -378,7 +358,7 @@ func (x *session) carry(ctx context.Context, l *resumableConn) {
 	x.supports.digest = speaks(l.conn, record.DigestVersion)
 
 	if speaks(l.conn, resumeVersion) {
-		x.stream.resumable(l, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
+		x.stream.resumable(ctx, l, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
 	}
 
 	var writer sync.WaitGroup
