@@ -88,7 +88,7 @@ func distrustHolders(t *ownership.Table) *ownership.Table {
 
 // mirrorHosts returns the nodes that can take a new mirror now.
 func mirrorHosts(t *ownership.Table) []segue.NodeID {
-	return withHeadroom(t, Eligible(t, func(m *ownership.Member) bool { return !m.Suspended }))
+	return withHeadroom(t, Eligible(t, Any))
 }
 
 // lastResortMirrors returns the nodes that accept a shard's only mirror even if they are low on memory.

@@ -51,3 +51,27 @@ func TestBalanceRelievesLowMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestRedirectAvoidsASuspendedTarget(t *testing.T) {
+	t.Parallel()
+
+	f := formed(t, 1)
+	f.join(1, "1.0.0")
+	f.join(2, "2.0.0")
+	f.join(3, "2.0.0")
+	f.own(1, 0)
+	f.do(ownership.SetLevel{Level: ownership.LevelSuspend})
+	f.rollout("1.0.0", "2.0.0", ownership.Progressing)
+
+	ro, _ := f.table.Active()
+	f.do(ownership.Assign{Moves: []ownership.Move{{To: node(2)}}, Cause: ownership.CauseRollout, Rollout: ro.Revision})
+
+	for _, suspended := range []byte{2, 3} { // it waits once no other is left
+		f.do(ownership.Suspend{Node: node(suspended), Inc: f.inc(suspended)})
+		f.do(placement.Redirect(f.table)...)
+
+		if got := f.assigned(); got[0] != 3 {
+			t.Errorf("with node %d suspended, the shard is assigned to node %d, want 3", suspended, got[0])
+		}
+	}
+}

@@ -7,9 +7,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Redirect returns the commands that turn shards away from targets that decline more state, for lack of memory or
-// of a working store. A load-balancing move is canceled. A move of the active rollout goes to another node of the
-// target's release, and waits if all of them decline. [Drain] redirects its own moves.
+// Redirect returns the commands that turn shards away from targets that are suspended or decline more state, for lack of
+// memory or of a working store. A load-balancing move is canceled. A move of the active rollout goes to another node of the
+// target's release, and waits if there is none. [Drain] redirects its own moves.
 func Redirect(t *ownership.Table) []ownership.Command {
 	var cancelled, redirected []ownership.Move
 
@@ -20,7 +20,7 @@ func Redirect(t *ownership.Table) []ownership.Command {
 		id, s := segue.ShardID(i), &t.Shards[i]
 
 		switch {
-		case !t.Profiles[s.Assigned].Declines() || s.Hold.Reason != "":
+		case s.Assigned.IsZero() || accepts(t, s.Assigned) || s.Hold.Reason != "":
 		case s.Mirror.Node == s.Assigned: // the target already holds the state
 		case s.Cause == ownership.CauseNone:
 			cancelled = append(cancelled, ownership.Move{Shard: id})
@@ -43,7 +43,11 @@ func Redirect(t *ownership.Table) []ownership.Command {
 	return cmds
 }
 
-// withHeadroom returns the hosts that do not decline state.
+// withHeadroom returns the hosts that are not suspended, and do not decline state.
 func withHeadroom(t *ownership.Table, hosts []segue.NodeID) []segue.NodeID {
-	return slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool { return t.Profiles[id].Declines() })
+	return slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool { return !accepts(t, id) })
+}
+
+func accepts(t *ownership.Table, id segue.NodeID) bool {
+	return !t.Members[id].Suspended && !t.Profiles[id].Declines()
 }
