@@ -33,7 +33,11 @@ type disks struct {
 // DiskAllowance returns the time that slow disks may currently add to a change of the table, or 0 while all are fast.
 // Add it to every timeout that covers such a change.
 func (c *Cluster) DiskAllowance() time.Duration {
-	write := max(c.disks.own(), time.Duration(c.disks.slowest.Load())*time.Millisecond)
+	return allowanceFor(max(c.disks.own(), time.Duration(c.disks.slowest.Load())*time.Millisecond))
+}
+
+// allowanceFor returns the disk allowance for writes of a duration.
+func allowanceFor(write time.Duration) time.Duration {
 	if write < slowWrite {
 		return 0
 	}
@@ -56,12 +60,20 @@ func (d *disks) own() time.Duration { return max(d.store.WriteTime()) }
 // reported returns the duration of this node's completed writes in milliseconds, or 0 if it has stalled: peers
 // should not wait longer for a disk that makes no progress.
 func (d *disks) reported() int64 {
-	recent, pending := d.store.WriteTime()
-	if pending > consensus.StallLimit+writesPerCommit*recent {
+	if d.stalled() {
 		return 0
 	}
 
+	recent, _ := d.store.WriteTime()
+
 	return recent.Milliseconds()
+}
+
+// stalled reports whether a pending write takes far longer than the earlier ones.
+func (d *disks) stalled() bool {
+	recent, pending := d.store.WriteTime()
+
+	return pending > consensus.StallLimit+writesPerCommit*recent
 }
 
 // remeasure probes a slow disk until ctx is done, because an idle cluster would not notice its recovery.

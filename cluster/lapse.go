@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -52,17 +53,40 @@ func (c *Cluster) lapses(ctx context.Context) bool {
 	return c.Lapsing()
 }
 
-// mustYield reports whether this node is sick, and owns a shard that a mirror can take over.
+// mustYield reports whether a mirror should take over a shard of this node: the node is sick, or its log has stalled before the
+// entry that made it the owner.
 func (c *Cluster) mustYield() (must bool) {
-	if !c.profiles.sick.Load() {
-		return false
+	sick := c.profiles.sick.Load()
+	if grant := c.lastGrant.Load(); grant != nil && grant.Unreported && (sick || c.disks.stalled()) {
+		return true
 	}
 
-	c.machine.View(func(t *ownership.Table) {
-		must = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-			return s.Owner == c.id && s.Mirror.Session != 0 && t.Serves(s.Mirror.Node, s.Mirror.Inc)
+	if sick {
+		c.machine.View(func(t *ownership.Table) {
+			must = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return canYield(t, &s, c.id) })
 		})
-	})
+	}
 
 	return must
+}
+
+// canYield reports whether a node owns a shard that a mirror can take over.
+func canYield(t *ownership.Table, s *ownership.Shard, owner segue.NodeID) bool {
+	return s.Owner == owner && s.Mirror.Session != 0 && t.Serves(s.Mirror.Node, s.Mirror.Inc)
+}
+
+// unreported computes [grantBody].Unreported.
+func unreported(t *ownership.Table, b *renewBody) bool {
+	listed := make(map[segue.ShardID]bool, len(b.Counts))
+	for _, count := range b.Counts {
+		listed[count.Shard] = true
+	}
+
+	for i := range t.Shards {
+		if canYield(t, &t.Shards[i], b.Node) && !listed[segue.ShardID(i)] {
+			return true
+		}
+	}
+
+	return false
 }
