@@ -153,13 +153,19 @@ func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
 	return holder
 }
 
+// joinCommits is the time that a joining node may take to catch up with the log, in commits.
+const joinCommits = 3
+
 var opJoining = bareOp[nodeBody]{code: codeJoining}
 
-// serveJoining handles opJoining on the leader.
+// serveJoining handles opJoining on the leader. A node whose disk is far slower than the leader's is suspended nonetheless, so that no
+// shard or mirror waits for it.
 func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody) error {
+	patience := c.cfg.Lease + joinCommits*allowanceFor(c.disks.own())
+
 	c.machine.View(func(t *ownership.Table) {
 		if m := t.Members[from]; m.Start == b.Start {
-			c.leases.Hear(&m, c.cfg.Clock())
+			c.leases.Hear(&m, patience, c.cfg.Clock())
 		}
 	})
 

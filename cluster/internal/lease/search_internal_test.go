@@ -190,7 +190,7 @@ var actions = []struct {
 		w.grantor.Declare(map[segue.Incarnation]time.Duration{w.member.Inc: wait})
 	}},
 	{"the note is evicted", func(w *world) { w.grantor.Declare(nil) }},
-	{"hear", func(w *world) { w.grantor.Hear(&w.member, w.leaderNow) }},
+	{"hear", func(w *world) { w.grantor.Hear(&w.member, time.Hour, w.leaderNow) }},
 	{"reset silence", func(w *world) { w.grantor.ResetSilence(w.leaderNow) }},
 	{"suspend", func(w *world) {
 		if w.flaw == suspendsOnExpiry {

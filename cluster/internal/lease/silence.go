@@ -3,6 +3,7 @@ package lease
 import (
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -68,14 +69,55 @@ func (g *Grantor) ResetSilence(now int64) {
 	g.resetAt = g.listen(now)
 }
 
-// Hear ends the silence of a member that is running, but cannot ask for a lease yet.
-func (g *Grantor) Hear(m *ownership.Member, now int64) {
+// Hear ends the silence of a member that is running, but cannot ask for a lease yet. After patience it only prevents a fence,
+// and no longer a suspension.
+func (g *Grantor) Hear(m *ownership.Member, patience time.Duration, now int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if g.leading {
-		r := g.recordOf(m, now)
+	if !g.leading {
+		return
+	}
+
+	if r := g.recordOf(m, now); m.Suspended || time.Duration(now-r.heard) < patience {
 		r.listened = g.listen(now)
 		g.records[m.Node] = r
 	}
+}
+
+// lateAfter returns the silence after which a member has missed several renewals. The caller holds g.mu.
+func (g *Grantor) lateAfter(m *ownership.Member) time.Duration {
+	return min(g.length, g.waitFor(m)) * 2 / 5
+}
+
+// Doubts reports whether this leader's own links may explain a member's silence: of the other members that it hears, at least half
+// have missed renewals within the last lease, or it hears none. The doubt lasts for at most one further lease.
+func (g *Grantor) Doubts(t *ownership.Table, self segue.NodeID, m *ownership.Member, now int64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if !g.expired(m, now) || g.recordOf(m, now).revoked || g.countedSilence(m, now) >= 2*g.waitFor(m) {
+		return false
+	}
+
+	var others, steady, late int
+
+	for id, other := range t.Members {
+		r := g.records[id]
+		if id == self || id == m.Node || r.inc != other.Inc || !r.granted || other.Suspended || other.Fenced {
+			continue
+		}
+
+		others++
+
+		switch {
+		case g.listened-r.listened >= g.lateAfter(&other):
+		case r.lateAt != 0 && g.listened-r.lateAt < g.waitFor(m):
+			late++
+		default:
+			steady++
+		}
+	}
+
+	return others > 0 && late >= steady
 }
