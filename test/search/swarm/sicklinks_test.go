@@ -154,7 +154,7 @@ func (w *sickWorld) cutLinks(m *machine) func() {
 }
 
 func (w *sickWorld) resetConnections(m *machine) func() {
-	interval := pick(w.faults, 300*time.Millisecond, time.Second, 4*time.Second)
+	interval := pickMillis(w.faults, 100, 300, 1000, 4000)
 	s := w.drawLinks(m, fmt.Sprint("are reset about every ", interval))
 
 	return w.repeatedly(interval, func() { memnet.Of(w.cluster).Reset(func(way memnet.Way) bool { return s.has(way.From, way.To) }) })
