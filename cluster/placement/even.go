@@ -64,10 +64,14 @@ func (b *MirrorBalancer) Keep(
 // a mirror can move between two hosts that differ by more than two mirrors plus a quarter of the mean, and continue
 // until none can move between hosts that differ by more than one. No shard gets a worse failure domain.
 func (b *MirrorBalancer) Round(t *ownership.Table, now time.Time) []ownership.Command {
-	hosts := restingHosts(t)
-	if now.Before(b.next) || len(hosts) == 0 || len(b.pending) > 0 || slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+	if now.Before(b.next) || len(b.pending) > 0 || slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
 		return t.Live(s.Owner, s.OwnerInc) && (s.Session.ID != 0 || (s.AssignedMirror != s.Mirror.Node && !s.AssignedMirror.IsZero()))
 	}) {
+		return nil
+	}
+
+	hosts := restingHosts(t)
+	if len(hosts) == 0 {
 		return nil
 	}
 
