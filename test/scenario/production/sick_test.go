@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,7 @@ type ward struct {
 	leader, second, third *testcluster.Node
 
 	disks map[string]*memstore.Disk // by the name in a node's configuration
+	full  atomic.Pointer[string]    // the name of the node that is low on memory
 }
 
 func onWard(t *testing.T, name, flags string, test func(*ward)) {
@@ -42,6 +44,8 @@ func onWard(t *testing.T, name, flags string, test func(*ward)) {
 		synctest.Test(t, func(t *testing.T) {
 			w := &ward{disks: map[string]*memstore.Disk{}}
 			w.site = open(t, setup{flags: flags + " --fence-after 30s", machines: "abc", adjust: func(_ *site, cfg *node.Config) {
+				cfg.Memory = w.memoryOf(cfg.Name)
+
 				if cfg.Durability != "" {
 					w.disks[cfg.Name] = memstore.New(memstore.Config{})
 					cfg.Store = w.disks[cfg.Name].Open()
@@ -59,6 +63,16 @@ func onWard(t *testing.T, name, flags string, test func(*ward)) {
 			test(w)
 		})
 	})
+}
+
+func (w *ward) memoryOf(name string) func() (used, limit uint64) {
+	return func() (used, limit uint64) {
+		if full := w.full.Load(); full != nil && *full == name {
+			return 80 << 20, 100 << 20
+		}
+
+		return 0, 0
+	}
 }
 
 // delay sets the round trip between one node and some others.
@@ -329,6 +343,28 @@ func TestMirrorThatFellBehindServesForALostOwner(t *testing.T) {
 	} {
 		onWard(t, c.name, c.flags, c.run)
 	}
+}
+
+func TestCopyThatIsBehindYieldsToTheMemoryLimit(t *testing.T) {
+	t.Parallel()
+
+	onWard(t, "memory", "--production", func(w *ward) {
+		owner, mirror := w.third, w.second
+		address := "cart/" + strconv.Itoa(w.keyOf(owner, mirror))
+
+		w.Partition(mirror)
+
+		_, err := node.Ask[counter](w.t.Context(), w.leader.Node, address, "add", struct{}{})
+		must(w.t, err)
+		w.full.Store(new(w.configs[mirror].Name))
+		w.Heal()
+		w.destroy(owner)
+		w.Advance(40 * time.Second)
+
+		if got, err := node.Ask[counter](w.t.Context(), w.leader.Node, address, "get", struct{}{}); !errors.Is(err, segue.ErrProcessLost) {
+			w.t.Errorf("counter = %d, %v; want it lost with the copy", got.N, err)
+		}
+	})
 }
 
 type fallBehind struct {
