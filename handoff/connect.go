@@ -28,7 +28,9 @@ func (x *session) connect(ctx context.Context, hello []byte) (*resumableConn, fr
 			return nil, answer, errRefused
 		case err == nil:
 			return l, answer, nil
-		case errors.Is(err, syscall.ECONNREFUSED), !x.toMirror(), x.d.cfg.Blame(ctx, x.to) != nil, !clock.Pause(ctx, blamePause):
+		case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, segue.ErrUnsupported), errors.Is(err, segue.ErrBadRequest):
+			return nil, answer, err
+		case !x.toMirror(), x.d.cfg.Blame(ctx, x.to) != nil, !clock.Pause(ctx, blamePause):
 			return nil, answer, err
 		}
 	}

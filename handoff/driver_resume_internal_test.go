@@ -223,8 +223,6 @@ func TestStreamIsNotResumed(t *testing.T) {
 
 // An abort would end the mirror, so a move to it outlasts connections that break in the greeting, or that carry nothing.
 func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
-	blameless := func(_ int, cfg *Config) { cfg.Blame = func(context.Context, Peer) error { return nil } }
-
 	for name, tt := range map[string]struct {
 		broken int32 // the number of connections
 		wrap   func(net.Conn) net.Conn
@@ -263,6 +261,35 @@ func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
 		})
 	}
 }
+
+func TestConnectionsThatCarryNothingEndAMirrorAtLast(t *testing.T) {
+	in(t, blameless, func(c *testCluster) {
+		c.version = resumeVersion
+
+		var first atomic.Pointer[net.Conn]
+
+		c.nodes[nodeA].wrap = func(conn net.Conn) net.Conn {
+			if first.CompareAndSwap(nil, &conn) {
+				return conn
+			}
+
+			return &oneFrame{Conn: conn}
+		}
+
+		c.populate(newClient(c, 1), addresses(20))
+		c.baked()
+		(*first.Load()).Close()
+		time.Sleep(maxPatience - time.Second)
+
+		if n := c.synced(nodeB); n != testShards {
+			t.Errorf("%d shards have a mirror, want %d", n, testShards)
+		}
+
+		c.await("the mirrors end", maxPatience/2, func() bool { return c.synced(nodeB) == 0 })
+	})
+}
+
+func blameless(_ int, cfg *Config) { cfg.Blame = func(context.Context, Peer) error { return nil } }
 
 // deaf is a connection that breaks when the first answer arrives.
 type deaf struct{ net.Conn }

@@ -3,7 +3,6 @@ package handoff
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -69,14 +68,7 @@ func (e *farEnd) whileAwaited(ctx context.Context, least time.Duration, expired 
 		why := error(nil)
 
 		for began, pause := time.Now(), least; why == nil && clock.Pause(ctx, pause); pause = blamePause {
-			switch stake, waited := e.stake(), time.Since(began); {
-			case stake == protocol.NoStake, waited > 2*maxPatience, stake == protocol.OwnersStake && waited > maxPatience:
-				why = expired
-			case stake == protocol.OwnersStake:
-				why = e.d.cfg.Blame(ctx, e.peer)
-			default:
-				e.each(func(r *Replica, out *Effects) { protocol.Stalled(r, e.session, out) })
-			}
+			why = e.giveUp(ctx, time.Since(began), expired)
 		}
 
 		cancel(why)
@@ -88,19 +80,16 @@ func (e *farEnd) whileAwaited(ctx context.Context, least time.Duration, expired 
 	}
 }
 
-// retryEmpty returns nil if a stream whose connections keep breaking without carrying data is worth another one.
-func (e *farEnd) retryEmpty(ctx context.Context) error {
-	switch e.stake() {
-	case protocol.NoStake:
-		return errNoProgress
-	case protocol.OwnersStake:
-		if err := e.d.cfg.Blame(ctx, e.peer); err != nil {
-			return fmt.Errorf("%w, and %w", errNoProgress, err)
-		}
-	case protocol.FollowersStake:
+// giveUp returns why a stream that has been failing for some time should be given up, or nil while a mirror depends on it.
+func (e *farEnd) giveUp(ctx context.Context, waited time.Duration, expired error) error {
+	switch stake := e.stake(); {
+	case stake == protocol.NoStake, waited > 2*maxPatience, stake == protocol.OwnersStake && waited > maxPatience:
+		return expired
+	case stake == protocol.OwnersStake:
+		return e.d.cfg.Blame(ctx, e.peer)
 	}
 
-	clock.Pause(ctx, blamePause)
+	e.each(func(r *Replica, out *Effects) { protocol.Stalled(r, e.session, out) })
 
-	return context.Cause(ctx)
+	return nil
 }

@@ -45,8 +45,9 @@ type renewal func(received uint64) (net.Conn, uint64, error)
 // resumable lets a stream survive a broken connection.
 func (s *stream) resumable(ctx context.Context, l *resumableConn, renew renewal) {
 	var (
-		mark  uint64 // total bytes received by both ends when the last connection began
-		empty int    // consecutive connections that broke without carrying data
+		mark  uint64    // total bytes received by both ends when the last connection began
+		empty int       // consecutive connections that broke without carrying data
+		since time.Time // when the first of them began
 	)
 
 	l.session = s.far.session
@@ -55,9 +56,11 @@ func (s *stream) resumable(ctx context.Context, l *resumableConn, renew renewal)
 		s.far.interrupted(l.lastBreak())
 
 		if empty >= maxEmptyConns {
-			if err := s.far.retryEmpty(ctx); err != nil {
+			if err := s.far.giveUp(ctx, time.Since(since), errNoProgress); err != nil {
 				return nil, 0, err
 			}
+
+			clock.Pause(ctx, blamePause)
 		}
 
 		conn, position, err := renew(received)
@@ -68,6 +71,7 @@ func (s *stream) resumable(ctx context.Context, l *resumableConn, renew renewal)
 		empty++
 		if received+position != mark {
 			mark, empty = received+position, 0
+			since = time.Now()
 		}
 
 		s.far.interrupted(nil)
