@@ -70,6 +70,9 @@ func (g *Grantor) waitFor(m *ownership.Member) time.Duration {
 	return cmp.Or(g.declared[m.Inc], g.length)
 }
 
+// leaseOf returns the length of a member's lease. The caller holds g.mu.
+func (g *Grantor) leaseOf(m *ownership.Member) time.Duration { return min(g.length, g.waitFor(m)) }
+
 // Lead resets the records. Call it when this node is elected and has applied the entries of all former leaders.
 func (g *Grantor) Lead(now int64) {
 	g.mu.Lock()
@@ -158,7 +161,7 @@ func (g *Grantor) Leased(m *ownership.Member, now int64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	return g.renewedSince(m, now-int64(min(g.length, g.waitFor(m))))
+	return g.renewedSince(m, now-int64(g.leaseOf(m)))
 }
 
 // RenewedSince reports whether a member has renewed its lease after the given time.

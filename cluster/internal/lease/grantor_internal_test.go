@@ -76,9 +76,10 @@ func TestJoiningNodeIsSuspendedButNotFenced(t *testing.T) {
 	for now := time.Duration(0); now < time.Minute; now += RenewEvery {
 		g.Hear(&m, patience, int64(now))
 
-		m.Suspended = m.Suspended || g.RevokeToSuspend(&m, int64(now))
-		if want := now >= patience-RenewEvery+length; m.Suspended != want {
-			t.Fatalf("suspended after %v: %t, want %t", now, m.Suspended, want)
+		m.Suspended = now >= 45*time.Second // slow disks delay the commit
+
+		if got, want := g.RevokeToSuspend(&m, int64(now)), now >= patience-RenewEvery+length; got != want {
+			t.Fatalf("suspended after %v: %t, want %t", now, got, want)
 		}
 
 		if _, fenced := g.RevokeToFence(&m, 30*time.Second, int64(now)); fenced {

@@ -79,16 +79,14 @@ func (g *Grantor) Hear(m *ownership.Member, patience time.Duration, now int64) {
 		return
 	}
 
-	if r := g.recordOf(m, now); m.Suspended || time.Duration(now-r.heard) < patience {
+	if r := g.recordOf(m, now); m.Suspended || r.revoked || time.Duration(now-r.heard) < patience {
 		r.listened = g.listen(now)
 		g.records[m.Node] = r
 	}
 }
 
 // lateAfter returns the silence after which a member has missed several renewals. The caller holds g.mu.
-func (g *Grantor) lateAfter(m *ownership.Member) time.Duration {
-	return min(g.length, g.waitFor(m)) * 2 / 5
-}
+func (g *Grantor) lateAfter(m *ownership.Member) time.Duration { return g.leaseOf(m) * 2 / 5 }
 
 // Doubts reports whether this leader's own links may explain a member's silence: of the other members that it hears, at least half
 // have missed renewals within the last lease, or it hears none. The doubt lasts for at most one further lease.
@@ -96,7 +94,8 @@ func (g *Grantor) Doubts(t *ownership.Table, self segue.NodeID, m *ownership.Mem
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if !g.expired(m, now) || g.recordOf(m, now).revoked || g.countedSilence(m, now) >= 2*g.waitFor(m) {
+	lease := g.leaseOf(m)
+	if !g.expired(m, now) || g.recordOf(m, now).revoked || g.countedSilence(m, now) >= g.waitFor(m)+lease {
 		return false
 	}
 
@@ -112,7 +111,7 @@ func (g *Grantor) Doubts(t *ownership.Table, self segue.NodeID, m *ownership.Mem
 
 		switch {
 		case g.listened-r.listened >= g.lateAfter(&other):
-		case r.lateAt != 0 && g.listened-r.lateAt < g.waitFor(m):
+		case r.lateAt != 0 && g.listened-r.lateAt < lease:
 			late++
 		default:
 			steady++

@@ -75,9 +75,13 @@ func (w *ward) memoryOf(name string) func() (used, limit uint64) {
 	}
 }
 
+func (w *ward) addrOf(n *testcluster.Node) netip.Addr {
+	return netip.MustParseAddr(w.Host(w.configs[n].Name).IP())
+}
+
 // delay sets the round trip between one node and some others.
 func (w *ward) delay(trip time.Duration, n *testcluster.Node, others ...*testcluster.Node) {
-	addr := func(n *testcluster.Node) netip.Addr { return netip.MustParseAddr(w.Host(w.configs[n].Name).IP()) }
+	addr := w.addrOf
 	slow := map[[2]netip.Addr]time.Duration{}
 
 	for _, o := range others {
@@ -249,6 +253,35 @@ func TestSickNodeYieldsUntilItRecovers(t *testing.T) {
 			w.expectAllWrites(w.third)
 		})
 	}
+}
+
+// The leader would doubt the silence of the sick node for longer than that lets its lease lapse.
+func TestSickNodeYieldsWhileAnotherMissesRenewals(t *testing.T) {
+	t.Parallel()
+
+	onWard(t, "store", guideFlags, func(w *ward) {
+		const period, stall = 4500 * time.Millisecond, 2200 * time.Millisecond
+
+		disk := w.disks[w.configs[w.second].Name]
+		disk.Inject(memstore.Faults{Write: store.ErrUnavailable})
+
+		defer disk.Inject(memstore.Faults{})
+
+		w.writeNewKeys()
+
+		late, leader := w.addrOf(w.third), w.addrOf(w.leader)
+		began := time.Now()
+
+		w.Network().Delay(func(from, to netip.Addr) time.Duration {
+			if from != late || to != leader {
+				return 0
+			}
+
+			return max(stall-time.Since(began)%period, 0)
+		})
+		w.AwaitWithin(20*time.Second, "the mirrors take over", func() bool { return len(w.events("shard.taken_over")) > 0 })
+		w.delay(0, w.second)
+	})
 }
 
 func TestSlownessEverywhereChangesNothing(t *testing.T) {
@@ -469,7 +502,7 @@ func TestSwapOutlastsAShortCutOfTheOwner(t *testing.T) {
 	t.Parallel()
 
 	onWard(t, "drain", guideFlags, func(w *ward) {
-		owner := netip.MustParseAddr(w.Host(w.configs[w.second].Name).IP())
+		owner := w.addrOf(w.second)
 
 		w.Network().CutWhere(func(way memnet.Way) bool { return way.From == owner && way.First == nil }) // only new connections
 		time.AfterFunc(4*time.Second, func() { w.Network().CutWhere(nil) })
