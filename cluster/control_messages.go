@@ -82,8 +82,8 @@ type grantBody struct {
 	Time clustertime.Reading `msgpack:"tm,omitempty"`
 	// SlowestWrite is that of the leader's [Status].
 	SlowestWrite int64 `msgpack:"w,omitempty"`
-	// Unreported is set if the node owns a shard that its renewal did not list, and that a mirror can take over.
-	Unreported bool `msgpack:"ur,omitempty"`
+	// Yield lets a sick node decide whether to let its lease lapse.
+	Yield yieldBody `msgpack:"y,omitempty"`
 }
 
 // countsBody answers opCounts.

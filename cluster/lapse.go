@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -55,38 +54,40 @@ func (c *Cluster) lapses(ctx context.Context) bool {
 
 // mustYield reports whether a mirror should take over a shard of this node: the node is sick, or its log has stalled before the
 // entry that made it the owner.
-func (c *Cluster) mustYield() (must bool) {
-	sick := c.profiles.sick.Load()
-	if grant := c.lastGrant.Load(); grant != nil && grant.Unreported && (sick || c.disks.stalled()) {
-		return true
+func (c *Cluster) mustYield() bool {
+	var told yieldBody
+	if grant := c.lastGrant.Load(); grant != nil {
+		told = grant.Yield
 	}
 
-	if sick {
-		c.machine.View(func(t *ownership.Table) {
-			must = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return canYield(t, &s, c.id) })
-		})
+	if !c.profiles.sick.Load() {
+		return told.Unreported && c.disks.stalled()
 	}
 
-	return must
+	return told.Possible || c.yieldOf(c.id, nil).Possible
 }
 
-// canYield reports whether a node owns a shard that a mirror can take over.
-func canYield(t *ownership.Table, s *ownership.Shard, owner segue.NodeID) bool {
-	return s.Owner == owner && s.Mirror.Session != 0 && t.Serves(s.Mirror.Node, s.Mirror.Inc)
+// yieldBody tells a node what the leader's table says about its shards. Its own table may be stale. It is part of the wire format.
+type yieldBody struct {
+	Possible   bool `msgpack:"p,omitempty"` // a mirror or standby can take over one of them
+	Unreported bool `msgpack:"u,omitempty"` // the node's renewal did not list such a shard
 }
 
-// unreported computes [grantBody].Unreported.
-func unreported(t *ownership.Table, b *renewBody) bool {
-	listed := make(map[segue.ShardID]bool, len(b.Counts))
-	for _, count := range b.Counts {
+// yieldOf describes the shards of an owner that has reported some counts.
+func (c *Cluster) yieldOf(owner segue.NodeID, counts []countBody) (y yieldBody) {
+	listed := make(map[segue.ShardID]bool, len(counts))
+	for _, count := range counts {
 		listed[count.Shard] = true
 	}
 
-	for i := range t.Shards {
-		if canYield(t, &t.Shards[i], b.Node) && !listed[segue.ShardID(i)] {
-			return true
+	c.machine.View(func(t *ownership.Table) {
+		for i := range t.Shards {
+			id, s := segue.ShardID(i), &t.Shards[i]
+			if s.Owner == owner && ((s.Mirror.Session != 0 && t.Serves(s.Mirror.Node, s.Mirror.Inc)) || c.machine.Switching(id)) {
+				y.Possible, y.Unreported = true, y.Unreported || !listed[id]
+			}
 		}
-	}
+	})
 
-	return false
+	return y
 }

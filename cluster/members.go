@@ -226,8 +226,8 @@ func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (
 	}
 
 	g := &grantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
-	g.SlowestWrite = c.disks.slowest.Load()
-	c.machine.View(func(t *ownership.Table) { g.Parked, g.Unreported = c.profiles.parked(t), unreported(t, b) })
+	g.SlowestWrite, g.Yield = c.disks.slowest.Load(), c.yieldOf(to, b.Counts)
+	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })
 
 	if c.votes(to) {
 		g.Shards = c.leases.reports.countsNow()

@@ -20,7 +20,7 @@ type mirrorSwitch struct {
 type mirrorSwitches map[segue.ShardID]mirrorSwitch
 
 // Switching reports whether a standby with every acknowledged write is about to be listed as a shard's mirror. The
-// result is for reporting only. Call it within [Machine.View].
+// result is only a hint. Call it within [Machine.View].
 func (m *Machine) Switching(shard segue.ShardID) bool {
 	_, ok := m.switches[shard]
 
