@@ -22,10 +22,11 @@ const (
 
 	replacementWait = 10 * time.Second // how long a leaving voter waits for its replacement to catch up
 
-	// A leader that has waited this long to leave accepts a slow successor, and gives each
+	// A leader that has waited this long to leave, or whose links fail, accepts a slow successor, and gives each
 	// poll slowPollTimeout: a slow voter is better than none.
 	successorPatience = 2 * time.Second
 	slowPollTimeout   = time.Second
+	slowMisses        = 10 // polls that a node may miss while the leader's links fail
 
 	pollSpare = 8  // nonvoters that are polled each time
 	pollAll   = 16 // one round in this many polls every server
@@ -38,6 +39,7 @@ type votersWork struct {
 
 	progress map[segue.NodeID]voters.Progress
 	missing  map[segue.NodeID]bool // see [votersWork.markMissing]
+	links    map[segue.NodeID]link
 	polls    int
 	changed  time.Time
 	advanced time.Time // time of the last successful change
@@ -112,18 +114,10 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		even = even != s.Voter
 	}
 
-	timeout := v.c.cfg.stretch(pollTimeout)
-	v.config = voters.Config{MaxContact: v.c.cfg.stretch(2 * pollSeldom), Confirm: v.c.cfg.stretch(pollTimeout + pollOften)}
-
-	if asked, leaves := view.Leaving[v.c.id]; leaves && view.Now.Sub(asked) > successorPatience {
-		timeout = slowPollTimeout
-		v.config = voters.Config{MaxContact: 3 * slowPollTimeout, Confirm: 2 * slowPollTimeout, MinStable: pollOften}
-	}
-
-	v.config.Confirm += v.c.DiskAllowance()
-	v.config.Patience = replacementWait + 2*v.c.DiskAllowance()
-
+	timeout := v.thresholds(&view)
 	v.poll(ctx, v.due(&view), view.Commit, timeout)
+
+	timeout = v.thresholds(&view) // the polls may have changed them
 	view.Now, view.Progress = time.Now(), v.progress
 
 	v.c.machine.View(func(t *ownership.Table) { view.Table = v.c.profiles.annotate(t.Clone()) })
@@ -214,10 +208,11 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 
 	var (
 		wg sync.WaitGroup
-		mu sync.Mutex // guards answers and slowest
+		mu sync.Mutex // guards answers, slow and slowest
 	)
 
-	answers := map[segue.NodeID]voters.Progress{}
+	answers, slow := map[segue.NodeID]voters.Progress{}, map[segue.NodeID]bool{}
+	began := time.Now()
 	slowest := v.c.disks.reported()
 
 	for _, id := range ids {
@@ -241,13 +236,14 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 			mu.Lock()
 			defer mu.Unlock()
 
-			answers[id] = p
+			answers[id], slow[id] = p, err == nil && time.Since(began) > v.c.cfg.stretch(pollTimeout)
 			slowest = max(slowest, status.SlowestWrite)
 		})
 	}
 
 	wg.Wait()
 	maps.Copy(v.progress, answers)
+	v.observeLinks(slow)
 	v.c.disks.slowest.Store(slowest)
 }
 

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/voters"
+)
+
+// unreliableFor is how long a poll that a running node has missed counts against the leader's links.
+const unreliableFor = 5 * time.Second
+
+// A link is what the polls have shown of the way to one node.
+type link struct {
+	missedAt int64     // on the clock of leases: a renewal after this shows that the node runs despite its missed polls; 0 without any
+	failedAt time.Time // when the node last proved to be running after a missed or slow poll
+}
+
+// observeLinks updates the links after a round of polls. The argument slow holds the nodes whose answers took longer than usual.
+func (v *votersWork) observeLinks(slow map[segue.NodeID]bool) {
+	links := make(map[segue.NodeID]link, len(v.progress))
+
+	for id, p := range v.progress {
+		l := v.links[id]
+
+		if slow[id] || (l.missedAt != 0 && (p.Missed == 0 || v.c.leases.RenewedSince(new(v.c.record(id)), l.missedAt))) {
+			l = link{failedAt: time.Now()}
+		}
+
+		if p.Missed > 0 && l.missedAt == 0 {
+			l.missedAt = v.c.leases.now() + int64(pollTimeout) // a dead node's last renewal may still be in flight
+		}
+
+		links[id] = l
+	}
+
+	v.links = links
+}
+
+// linksFail reports whether the polls of most nodes fail although those run. The leader would then take them for dead, and shrink the
+// voters around itself, the one node that may be sick.
+func (v *votersWork) linksFail() bool {
+	failing := 0
+
+	for _, l := range v.links {
+		if time.Since(l.failedAt) < unreliableFor {
+			failing++
+		}
+	}
+
+	return failing > 1 && 2*failing >= min(len(v.links), pollSpare)
+}
+
+// thresholds sets the thresholds for judging nodes, and returns the timeout of a poll.
+func (v *votersWork) thresholds(view *voters.View) (timeout time.Duration) {
+	timeout = v.c.cfg.stretch(pollTimeout)
+	v.config = voters.Config{MaxContact: v.c.cfg.stretch(2 * pollSeldom), Confirm: v.c.cfg.stretch(pollTimeout + pollOften)}
+
+	if asked, leaves := view.Leaving[v.c.id]; v.linksFail() || (leaves && view.Now.Sub(asked) > successorPatience) {
+		timeout = slowPollTimeout
+		v.config = voters.Config{MaxContact: 3 * slowPollTimeout, Confirm: 2 * slowPollTimeout, MinStable: pollOften}
+	}
+
+	if v.linksFail() {
+		v.config.MaxMissed = slowMisses
+	}
+
+	v.config.Confirm += v.c.DiskAllowance()
+	v.config.Patience = replacementWait + 2*v.c.DiskAllowance()
+
+	return timeout
+}
