@@ -188,8 +188,8 @@ func (w *sickWorld) simulate() {
 	w.startClients()
 	w.addSleepers()
 
-	for i := range 2 * w.Shards {
-		w.clients.sleepers = append(w.clients.sleepers, fmt.Sprint("plain/idle", i))
+	for shard := range segue.ShardID(w.Shards) { // an empty shard would get no mirror
+		w.clients.sleepers = append(w.clients.sleepers, w.accountIn(shard, "idle"), w.accountIn(shard, "dormant"))
 	}
 
 	w.stirSleepers()
@@ -209,14 +209,21 @@ func (w *sickWorld) simulate() {
 // addWitnesses adds an account to most shards, for [sickWorld.writeInBursts]. The other shards may stay idle.
 func (w *sickWorld) addWitnesses() {
 	for shard := range segue.ShardID(w.Shards) {
-		for i, wanted := 0, chance(w.rand, 80); wanted; i++ {
-			if address := fmt.Sprint("plain/witness", i); w.oracle.shard(address) == shard {
-				w.witnesses, wanted = append(w.witnesses, address), false
-			}
+		if chance(w.rand, 80) {
+			w.witnesses = append(w.witnesses, w.accountIn(shard, "witness"))
 		}
 	}
 
 	w.clients.sleepers = append(w.clients.sleepers, w.witnesses...)
+}
+
+// accountIn returns the first numbered account with a prefix that belongs to a shard.
+func (w *sickWorld) accountIn(shard segue.ShardID, prefix string) string {
+	for i := 0; ; i++ {
+		if address := fmt.Sprint("plain/", prefix, i); w.oracle.shard(address) == shard {
+			return address
+		}
+	}
 }
 
 // writeInBursts writes often to the witnesses for a while after each fault, when an unprotected write is most likely.
