@@ -75,15 +75,15 @@ func (c *Cluster) lead(ctx context.Context) {
 
 	c.forgetLeavers()
 
-	var voting sync.WaitGroup
+	var background sync.WaitGroup
 
-	voting.Go(func() { newVotersWork(c).run(ctx) })
+	background.Go(func() { newVotersWork(c).run(ctx) })
 
-	defer voting.Wait()
+	defer background.Wait()
 	defer cancel()
 
 	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
-	w.confirmed = member
+	w.confirmed, w.inquiries = member, newInquiries(ctx, c, &background)
 	tick := time.NewTicker(dutyEvery)
 
 	defer tick.Stop()
@@ -163,6 +163,7 @@ type work struct {
 	forgot time.Time                  // the last check for dead members to remove
 	handed time.Time                  // the last attempt to transfer leadership
 
+	inquiries  *inquiries
 	declaredAt uint64 // the table's index when the failover times were last read
 
 	shedAt     time.Time // when nodes that are low on memory were last checked

@@ -25,7 +25,7 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 				cmds = append(cmds, readmit(t, &m))
 			}
 		case id == w.c.id:
-		case t.Profiles[id].Sick == "" && w.c.leases.Doubts(t, w.c.id, &m, w.c.leases.now()): // a sick node is silent on purpose
+		case w.inquiries.doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
 		case ready && w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
 			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})

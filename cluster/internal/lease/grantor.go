@@ -34,7 +34,6 @@ type record struct {
 	resumed  uint64
 	heard    int64         // time of the last renewal; before the first, when this leader first saw the member
 	listened time.Duration // the listening time at heard
-	lateAt   time.Duration // the listening time of the last renewal that followed missed ones, or 0
 	granted  bool          // a lease was granted, valid for one period from heard
 	revoked  bool          // renewals are refused: the node is about to be suspended or fenced
 	returned bool          // the node asked to renew during its suspension
@@ -113,10 +112,6 @@ func (g *Grantor) Grant(m *ownership.Member, now int64) error {
 	}
 
 	r := g.recordOf(m, now)
-	if r.granted && g.listen(now)-r.listened >= g.lateAfter(m) {
-		r.lateAt = g.listened
-	}
-
 	if m.Suspended || !r.revoked {
 		r.listened = g.listen(now)
 		r.heard = g.latest

@@ -31,40 +31,6 @@ func TestLeftNodesAreForgotten(t *testing.T) {
 	}
 }
 
-func TestLeaderDoubtsASilenceWhileOthersMissRenewals(t *testing.T) {
-	const length = 5 * time.Second
-
-	for name, tt := range map[string]struct {
-		every time.Duration // between the renewals of a second member
-		want  time.Duration
-	}{
-		"the other member is steady":       {RenewEvery, length},
-		"the other member misses renewals": {length / 2, 2 * length},
-	} {
-		g := NewGrantor(length)
-		g.Lead(0)
-
-		silent, other := ownership.Member{Node: segue.NodeID{1}, Inc: 7}, ownership.Member{Node: segue.NodeID{2}, Inc: 8}
-		table := &ownership.Table{Members: map[segue.NodeID]ownership.Member{silent.Node: silent, other.Node: other}}
-
-		var now time.Duration
-
-		for ; !g.Expired(&silent, int64(now)) || g.Doubts(table, segue.NodeID{3}, &silent, int64(now)); now += RenewEvery {
-			if now%tt.every != 0 {
-				continue
-			}
-
-			if err := g.Grant(&other, int64(now)); err != nil {
-				t.Fatal(err)
-			}
-		}
-
-		if now != tt.want {
-			t.Errorf("%s: suspended after %v, want %v", name, now, tt.want)
-		}
-	}
-}
-
 func TestJoiningNodeIsSuspendedButNotFenced(t *testing.T) {
 	const length, patience = 5 * time.Second, 10 * time.Second
 

@@ -3,7 +3,6 @@ package lease
 import (
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -85,38 +84,31 @@ func (g *Grantor) Hear(m *ownership.Member, patience time.Duration, now int64) {
 	}
 }
 
-// lateAfter returns the silence after which a member has missed several renewals. The caller holds g.mu.
-func (g *Grantor) lateAfter(m *ownership.Member) time.Duration { return g.leaseOf(m) * 2 / 5 }
+// A Lateness grades the silence of a member.
+type Lateness uint8
 
-// Doubts reports whether this leader's own links may explain a member's silence: of the other members that it hears, at least half
-// have missed renewals within the last lease, or it hears none. The doubt lasts for at most one further lease.
-func (g *Grantor) Doubts(t *ownership.Table, self segue.NodeID, m *ownership.Member, now int64) bool {
+// The grades.
+const (
+	Punctual Lateness = iota
+	Late              // it has missed several renewals; its lease may have expired
+	Overdue           // it could have been suspended a whole lease ago, or is about to be
+)
+
+// Lateness grades the silence that counts toward a member's suspension.
+func (g *Grantor) Lateness(m *ownership.Member, now int64) Lateness {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	lease := g.leaseOf(m)
-	if !g.expired(m, now) || g.recordOf(m, now).revoked || g.countedSilence(m, now) >= g.waitFor(m)+lease {
-		return false
+	if !g.leading {
+		return Punctual
 	}
 
-	var others, steady, late int
-
-	for id, other := range t.Members {
-		r := g.records[id]
-		if id == self || id == m.Node || r.inc != other.Inc || !r.granted || other.Suspended || other.Fenced {
-			continue
-		}
-
-		others++
-
-		switch {
-		case g.listened-r.listened >= g.lateAfter(&other):
-		case r.lateAt != 0 && g.listened-r.lateAt < lease:
-			late++
-		default:
-			steady++
-		}
+	switch silence, lease := g.countedSilence(m, now), g.leaseOf(m); {
+	case g.recordOf(m, now).revoked, silence >= g.waitFor(m)+lease:
+		return Overdue
+	case silence >= g.waitFor(m)-lease/2:
+		return Late
 	}
 
-	return others > 0 && late >= steady
+	return Punctual
 }

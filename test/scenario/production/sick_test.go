@@ -255,7 +255,7 @@ func TestSickNodeYieldsUntilItRecovers(t *testing.T) {
 	}
 }
 
-// The leader would doubt the silence of the sick node for longer than that lets its lease lapse.
+// A leader that doubted the silence of the sick node would wait for longer than its lapse lasts.
 func TestSickNodeYieldsWhileAnotherMissesRenewals(t *testing.T) {
 	t.Parallel()
 

@@ -75,17 +75,17 @@ func (s *Service) Dropping(mirror segue.NodeID) { s.dropped.Store(&droppedMirror
 
 // Serve tries to reach the suspect.
 func (s *Service) Serve(ctx context.Context, q *Question) (*Testimony, error) {
-	t := &Testimony{Own: s.condition(), Inc: s.Cluster.Inc()}
+	t := &Testimony{Own: s.condition(), Inc: s.Cluster.Inc(), Lapsing: s.Cluster.Lapsing()}
 
 	if !q.Suspect.Node.IsZero() {
 		h := s.hear(ctx, q.Suspect.Node, handoff.Peer{}, slowTrip)
-		t.Took, t.Reached = h.trip, h.answered && (h.testimony == nil || h.testimony.Inc == q.Suspect.Inc)
+		t.Took, t.Reached = h.trip, h.answered && (h.testimony == nil || (h.testimony.Inc == q.Suspect.Inc && !h.testimony.Lapsing))
 	}
 
 	return t, nil
 }
 
-// Blame implements [handoff.Config].Blame.
+// Blame implements [handoff.Config].Blame and [cluster.Config].Blame.
 func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 	s.suspected.Store(true)
 

@@ -33,6 +33,8 @@ type Condition struct {
 type Testimony struct {
 	Own Condition         `msgpack:"o"`
 	Inc segue.Incarnation `msgpack:"i"`
+	// Lapsing is set while the witness lets its lease expire. As a suspect, it then counts as not reached.
+	Lapsing bool `msgpack:"y,omitempty"`
 	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether that incarnation answered.
 	Took    time.Duration `msgpack:"t,omitempty"`
 	Reached bool          `msgpack:"r,omitempty"`
