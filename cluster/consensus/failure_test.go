@@ -126,6 +126,36 @@ func TestFollowerMissesOneWrite(t *testing.T) {
 	})
 }
 
+// A second transfer would wait behind the first, without a timeout, and Raft would refuse all proposals meanwhile.
+func TestTransfersToAStalledVoterThatThenDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, s := newNetwork(), open(t, t.TempDir())
+		stalled, rest := onDisk(t, n, s)
+		leader := rest[0]
+
+		must(t, stalled.TransferTo(t.Context(), leader.ID()))
+		propose(t, leaderOf(t, leader), 0, 1)
+		time.Sleep(time.Second)
+
+		back := make(chan struct{})
+
+		consensus.SetFault(s, only("appending", func() error { <-back; return nil }))
+		propose(t, leader, 1, 1)
+
+		for range 2 {
+			wantErr(t, "transfer to a stalled voter", leader.TransferTo(t.Context(), stalled.ID()), segue.ErrRetry)
+			synctest.Wait()
+		}
+
+		n.isolate(stalled.ID())
+		time.Sleep(time.Minute / 4)
+		propose(t, leader, 2, 1)
+
+		close(back)
+		stopAll(t, append(rest, stalled)...)
+	})
+}
+
 // A node with a stalled disk catches up when the disk recovers. If it was the leader, another node takes over
 // within seconds. If the disk does not recover, the node stops.
 func TestDiskStalls(t *testing.T) {

@@ -22,7 +22,11 @@ type Raft struct {
 	deposed      changeSignal // signals that another node leads, while Raft waits for the disk and cannot end the pending calls
 
 	away  sync.Map // keys are the followers that this leader cannot reach
-	newer atomic.Pointer[termLeader]
+	busy  sync.Map // keys are the followers whose replication waits for an answer
+	tried sync.Map // keys are the followers to which a transfer of leadership has failed
+
+	transfers atomic.Int32 // pending transfers of leadership
+	newer     atomic.Pointer[termLeader]
 
 	handover   atomic.Pointer[handover]  // the latest leadership transfer
 	campaigned atomic.Uint64             // the latest term that [Raft.Campaign] tried to end

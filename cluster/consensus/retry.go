@@ -22,6 +22,7 @@ type retryTransport struct {
 	notifier   *commitNotifier
 	campaigner *campaigner
 	away       *sync.Map // set of the followers that are currently unreachable
+	busy       *sync.Map // set of the followers whose replication waits for an answer
 	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
 	depose func(raft.RPC) bool // see [Raft.depose]
@@ -65,6 +66,11 @@ func timedOut(sent time.Time, err error) bool { return err != nil && time.Since(
 func (p *retryTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	if !heartbeat(args) {
+		p.busy.Store(id, true)
+		defer p.busy.Delete(id)
+	}
+
 	for first := true; ; first = false {
 		sent := time.Now()
 		err := p.NetworkTransport.AppendEntries(id, to, args, resp)
@@ -89,6 +95,9 @@ func (p *retryTransport) AppendEntries(
 func (p *retryTransport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
+	p.busy.Store(id, true)
+	defer p.busy.Delete(id)
+
 	err := p.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 	if err != nil {
 		p.await(id, to, args.Term)

@@ -46,6 +46,15 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 		return fmt.Errorf("it is unreachable: %w", segue.ErrRetry)
 	}
 
+	// A failed transfer stays queued until the replication to its target is idle. Behind it, another one would ignore its timeout,
+	// and Raft would refuse proposals for as long as the target is away.
+	_, tried := r.tried.Load(serverID(id))
+	if _, busy := r.busy.Load(serverID(id)); tried && busy {
+		return fmt.Errorf("it has not caught up since the last attempt: %w", segue.ErrRetry)
+	}
+
+	r.tried.Delete(serverID(id))
+
 	if extra := r.cfg.DiskAllowance(); extra > 0 { // the target must write its pending entries within the election timeout
 		r.restartElectionTimer(extra)
 		defer r.restartElectionTimer(0)
@@ -54,9 +63,14 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 	r.beginHandover(r.Term() + 1)
 
 	_, err := call(ctx, r, func(node *raft.Raft, _ time.Duration) (struct{}, error) {
+		r.transfers.Add(1)
+		defer r.transfers.Add(-1)
+
 		return struct{}{}, transferError(node, node.LeadershipTransferToServer(serverID(id), address(id)).Error())
 	})
 	if err != nil {
+		r.tried.Store(serverID(id), true)
+
 		return err
 	}
 
