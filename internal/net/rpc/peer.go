@@ -126,12 +126,12 @@ func (p *Pool) connected(r *peer, l *link) {
 }
 
 // ended records a failed dial or the end of a connection. The next dial is allowed one backoff delay after from. A
-// connection that lasted longer than MinBackoff resets the backoff, so that a link which is often reset still renews a lease.
+// connection that outlasted a quarter of MinBackoff resets the backoff, so that a link which is often reset still renews a lease.
 func (p *Pool) ended(r *peer, from time.Time, lasted time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if lasted > p.cfg.MinBackoff {
+	if lasted > p.cfg.MinBackoff/4 {
 		r.backoff.Reset()
 	}
 
