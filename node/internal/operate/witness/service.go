@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -117,16 +118,17 @@ func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 func (s *Service) Run(ctx context.Context) {
 	var (
 		evidence history
+		trips    tripLog
 		last     time.Time // of the last examination that found this node sick
 	)
 
 	for clock.Pause(ctx, examEvery) {
-		if !s.mayBeSick() && evidence == 0 && s.sickness.Load() == nil {
+		if !s.mayBeSick() && evidence == 0 && !trips.suspicious() && s.sickness.Load() == nil {
 			continue
 		}
 
 		hearings := s.examine(ctx)
-		why := diagnose(s.condition(), hearings)
+		why := cmp.Or(diagnose(s.condition(), hearings), trips.diagnose(hearings, time.Now()))
 		evidence = evidence.add(why != "", hearings)
 
 		if why != "" {
@@ -192,7 +194,7 @@ func (s *Service) hear(ctx context.Context, witness segue.NodeID, suspect handof
 	began := time.Now()
 	t, err := OpTestify.Ask(ctx, s.Peers, witness, &Question{Suspect: suspect})
 
-	h := hearing{trip: time.Since(began), answered: err == nil || errors.Is(err, segue.ErrUnsupported), testimony: t}
+	h := hearing{witness: witness, trip: time.Since(began), answered: err == nil || errors.Is(err, segue.ErrUnsupported), testimony: t}
 	if t != nil {
 		h.trip -= t.Took
 	}

@@ -42,6 +42,7 @@ type Testimony struct {
 
 // A hearing is the outcome of one question to a witness.
 type hearing struct {
+	witness   segue.NodeID
 	trip      time.Duration // between this node and the witness, without the witness's own wait; only a lower bound without an answer
 	answered  bool
 	testimony *Testimony // nil without an answer, and from Segue 0.6.0 and earlier
@@ -53,14 +54,19 @@ func (h hearing) convicts() bool {
 	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached)
 }
 
+func (h hearing) timely() bool { return h.answered && h.trip < sickTrip }
+
+func (h hearing) sound() bool { return !h.testimony.Own.Sick && h.testimony.Own.StoreFault == "" }
+
+// connected reports whether the witness is healthy, and has reached the suspect quickly.
+func (h hearing) connected() bool {
+	return h.testimony != nil && h.testimony.Reached && h.testimony.Took*contrast <= sickTrip && h.sound()
+}
+
 // diagnose returns why this node is the sick one, or "". Each hearing is of another witness, about a further one.
 func diagnose(own Condition, hearings []hearing) string {
-	sound := func(h hearing) bool { return !h.testimony.Own.Sick && h.testimony.Own.StoreFault == "" }
 	keepsUp := func(h hearing) bool {
-		return sound(h) && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
-	}
-	connected := func(h hearing) bool {
-		return h.testimony != nil && h.testimony.Reached && h.testimony.Took*contrast <= sickTrip && sound(h)
+		return h.sound() && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
 	}
 
 	// A witness without a store says nothing about disks, and an idle store nothing about their speed. One that does not answer may
@@ -71,12 +77,12 @@ func diagnose(own Condition, hearings []hearing) string {
 	})
 
 	switch {
-	case own.StoreFault != "" && most(storing, sound):
+	case own.StoreFault != "" && most(storing, hearing.sound):
 		return own.StoreFault
 	case own.StoreLag >= sickLag && most(writing, keepsUp):
 		return fmt.Sprintf("its store has not synced a write for %v, while those of other nodes keep up", sickLag)
-	case slices.ContainsFunc(hearings, func(h hearing) bool { return h.answered && h.trip < sickTrip }):
-	case slices.ContainsFunc(hearings, connected):
+	case slices.ContainsFunc(hearings, hearing.timely):
+	case slices.ContainsFunc(hearings, hearing.connected):
 		return fmt.Sprintf("its round trips to other nodes take over %v, while those reach each other quickly", sickTrip)
 	}
 
@@ -105,9 +111,9 @@ func (h history) add(sick bool, hearings []hearing) history {
 		return max(h-forgiven, 0)
 	}
 
-	quickest := slices.MinFunc(hearings, func(a, b hearing) int { return cmp.Compare(a.trip, b.trip) })
+	slowest := slices.MaxFunc(hearings, func(a, b hearing) int { return cmp.Compare(a.trip, b.trip) })
 
-	return min(h+min(history(examEvery+quickest.trip), mostPerExam), sickFor)
+	return min(h+min(history(examEvery+slowest.trip), mostPerExam), sickFor)
 }
 
 func (h history) suffices() bool { return h >= sickFor }

@@ -115,3 +115,36 @@ func TestOnePauseIsNoSicknessButARecurringOneIs(t *testing.T) {
 		t.Errorf("history = %v after eight healthy seconds; want 0", time.Duration(h))
 	}
 }
+
+func TestLinksAreLossyIfSeveralAreSlowInTurn(t *testing.T) {
+	t.Parallel()
+
+	from := func(witness byte, trip, onward time.Duration) hearing {
+		h := heard(trip, onward, Condition{})
+		h.witness = segue.NodeID{witness}
+
+		return h
+	}
+
+	first := []hearing{from(1, slow, quick), from(2, quick, quick)}
+
+	for name, c := range map[string]struct {
+		second []hearing
+		after  time.Duration
+		lossy  bool
+	}{
+		"the other link is slow next": {[]hearing{from(1, quick, quick), from(2, slow, quick)}, time.Second, true},
+		"much later":                  {[]hearing{from(1, quick, quick), from(2, slow, quick)}, lossWindow, false},
+		"it is always the same link":  {first, time.Second, false},
+		"other links are slow too":    {[]hearing{from(1, quick, slow), from(2, slow, quick)}, time.Second, false},
+	} {
+		var log tripLog
+
+		now := time.Now()
+		log.diagnose(first, now)
+
+		if why := log.diagnose(c.second, now.Add(c.after)); (why != "") != c.lossy {
+			t.Errorf("%s: diagnosis %q, want lossy = %t", name, why, c.lossy)
+		}
+	}
+}
