@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -214,7 +213,7 @@ func (w *sickWorld) remove(side *[]*machine) {
 }
 
 // terminate deletes machines as Kubernetes does: whatever their exit status, and by force after the grace period.
-// It spares and returns those that a crash of all nodes has hit, because that crash destroys no disk.
+// It spares and returns those whose stop a crash of all nodes has hit or has made fail, because that crash destroys no disk.
 func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 	w.inspect() // a later node may lack the events so far
 	w.notef("stop and delete %v", group)
@@ -222,11 +221,6 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 	for _, m := range group {
 		m.enabled = false
 		if m.run != nil {
-			// A second failure: the node is deleted before it has rejoined, and a doubtful copy waits for its disk until the fence.
-			if w.drawn.trouble == allCrash && w.struck && m.run.Ready(w.t.Context()) != nil {
-				w.restartBounds(cluster.DefaultFenceAfter)
-			}
-
 			m.run.stopping = true
 			m.run.Terminate()
 		}
@@ -241,7 +235,7 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 			switch {
 			case m.run != nil:
 				continue
-			case w.drawn.trouble == allCrash && errors.Is(m.exit, errKilled):
+			case w.drawn.trouble == allCrash && w.struck && m.exit != nil:
 				spared = append(spared, m)
 			default:
 				w.departed[m.name] = time.Now()
