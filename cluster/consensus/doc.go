@@ -57,6 +57,7 @@
 //   - A new term is written with the next vote or entry, and a candidate writes its vote while it asks for the others.
 //     An election lasts for as long as those writes do.
 //   - A leader or candidate handles another leader's heartbeat on Raft's main loop.
+//   - A candidate with a newer log gets a vote even from a node that has missed its promotion.
 //   - ShutdownOnRemove is off, because a removed leader must keep answering.
 //
 // # Guarantees

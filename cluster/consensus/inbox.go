@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/hashicorp/raft"
@@ -63,9 +64,25 @@ func (to recipient) deliver(rpc raft.RPC) raft.RPCResponse {
 		return to.appendEntries(req)
 	case *raft.InstallSnapshotRequest:
 		return to.installSnapshot(req, rpc.Reader)
+	case *raft.RequestPreVoteRequest:
+		to.admitCandidate(&req.RPCHeader, Position{Term: req.LastLogTerm, Index: req.LastLogIndex})
+	case *raft.RequestVoteRequest:
+		to.admitCandidate(&req.RPCHeader, Position{Term: req.LastLogTerm, Index: req.LastLogIndex})
 	}
 
 	return to.call(rpc)
+}
+
+// admitCandidate lets a candidate with a newer log pass Raft's check that it is a voter: this node may have missed its promotion.
+// If the leader is then lost, the only nodes with a complete log could never be elected. Raft uses the ID for that check alone, and
+// records a vote by the candidate's address.
+func (to recipient) admitCandidate(h *raft.RPCHeader, log Position) {
+	voters := votersOf(to.node)
+	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == raft.ServerID(h.ID) })
+
+	if last, snapshot := to.positions(); len(voters) > 0 && !known && !last.Covers(log) && !snapshot.Covers(log) {
+		h.ID = []byte(voters[0].ID)
+	}
 }
 
 func (to recipient) installSnapshot(req *raft.InstallSnapshotRequest, image io.Reader) raft.RPCResponse {

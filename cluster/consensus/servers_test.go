@@ -145,3 +145,25 @@ func TestTransferIsNoLossOfTheLeader(t *testing.T) {
 		stopAll(t, peers...)
 	})
 }
+
+func TestVoterThatMissedAPromotionElectsTheNewVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		peers := form(t, n, 3)
+		leader := leaderOf(t, peers...)
+		behind, leaving := without(peers, leader)[0], without(peers, leader)[1]
+		fresh := newPeer(t, n, consensus.MemoryStore()).run(t)
+
+		must(t, leader.AddNonvoter(t.Context(), fresh.ID()))
+		wantRecords(t, propose(t, leader, 0, 3), 3, append(peers, fresh)...)
+
+		n.isolate(behind.ID())
+		must(t, leader.Promote(t.Context(), fresh.ID()))
+		must(t, leader.Remove(t.Context(), leaving.ID()))
+		stopAll(t, leader, leaving)
+		n.heal(behind.ID())
+
+		wantRecords(t, propose(t, leaderOf(t, behind, fresh), 3, 3), 6, behind, fresh)
+		stopAll(t, behind, fresh)
+	})
+}
