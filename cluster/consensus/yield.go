@@ -38,6 +38,12 @@ func (r *Raft) yieldWhenSlow(ctx context.Context, trans *raft.NetworkTransport) 
 		}
 
 		to := faster[rand.N(len(faster))]
+		if r.superseded(trans, to) {
+			clock.Pause(ctx, r.cfg.Timing.Election)
+
+			continue
+		}
+
 		request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: protocolVersion}}
 		err := trans.TimeoutNow(serverID(to), address(to), request, &raft.TimeoutNowResponse{})
 
@@ -45,6 +51,17 @@ func (r *Raft) yieldWhenSlow(ctx context.Context, trans *raft.NetworkTransport) 
 			"to", to, "waited", waited, "error", err)
 		clock.Pause(ctx, r.cfg.Timing.Election+waited/yieldRatio)
 	}
+}
+
+// superseded reports whether a voter is in a later term. A leader with slow links may not hear of its successor, and would depose one
+// after another. The request for a pre-vote in term 0 has no effect.
+func (r *Raft) superseded(trans *raft.NetworkTransport, voter segue.NodeID) bool {
+	var answer raft.RequestPreVoteResponse
+
+	header := raft.RPCHeader{ProtocolVersion: protocolVersion, ID: []byte(serverID(r.self)), Addr: []byte(address(r.self))}
+	err := trans.RequestPreVote(serverID(voter), address(voter), &raft.RequestPreVoteRequest{RPCHeader: header}, &answer)
+
+	return err == nil && answer.Term > r.Term()
 }
 
 // quorumWithin returns a quorum of other voters whose disks take at most limit for a write, or nil.
