@@ -45,6 +45,9 @@ func allowanceFor(write time.Duration) time.Duration {
 	return min(writesPerCommit*write, maxAllowance)
 }
 
+// LogWriteTime returns how long a write to this node's Raft log takes, including a pending one.
+func (c *Cluster) LogWriteTime() time.Duration { return c.disks.own() }
+
 // withCommits returns a context for an operation that takes at most timeout on fast disks, and waits for a number of
 // commits in sequence.
 func (c *Cluster) withCommits(ctx context.Context, timeout time.Duration, commits int) (context.Context, context.CancelFunc) {

@@ -148,7 +148,7 @@ func (s *Service) mayBeSick() bool {
 	own := s.condition()
 	slow := slices.ContainsFunc(slices.Collect(maps.Values(s.Trips())), func(trip time.Duration) bool { return trip >= sickTrip })
 
-	return s.suspected.Swap(false) || slow || own.StoreFault != "" || own.StoreLag >= sickLag
+	return s.suspected.Swap(false) || slow || own.StoreFault != "" || own.StoreLag >= sickLag || own.logStalls()
 }
 
 // examine asks each witness about the next. It takes two to show that this node is the slow one.
@@ -207,7 +207,8 @@ func (s *Service) condition() (c Condition) {
 		c = s.Store()
 	}
 
-	c.Sick = s.sickness.Load() != nil
+	c.Sick, c.LogWrite = s.sickness.Load() != nil, s.Cluster.LogWriteTime()
+	s.Cluster.Table(func(t *ownership.Table) { c.Applied = t.Index })
 
 	return c
 }

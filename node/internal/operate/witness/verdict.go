@@ -12,7 +12,8 @@ import (
 const (
 	slowTrip = 500 * time.Millisecond // a round trip that incriminates one of its ends
 	sickTrip = 800 * time.Millisecond // a node's own round trips, with which its confirmations are about to time out
-	sickLag  = 3 * time.Second        // the age of a store's oldest unsynced write
+	sickLag  = 3 * time.Second        // the age of a store's oldest unsynced write, or the time without the answer to a read
+	sickLog  = 5 * time.Second        // a write to the Raft log
 
 	// How many times faster the others must be. Without that difference the whole cluster is slow, and a failover
 	// would only add to its work.
@@ -27,7 +28,13 @@ type Condition struct {
 
 	Stores     bool          `msgpack:"e,omitempty"` // it has an embedded store
 	LastCommit time.Duration `msgpack:"c,omitempty"` // how long that took, or 0 if the store has been idle
+
+	// The Raft log shares its disk with an embedded store, and shows a stall while that is idle.
+	LogWrite time.Duration `msgpack:"w,omitempty"`
+	Applied  uint64        `msgpack:"a,omitempty"` // the index of its table
 }
+
+func (c Condition) logStalls() bool { return c.Stores && c.LogWrite >= sickLog }
 
 // A Testimony is the answer of a witness. It is part of the wire format.
 type Testimony struct {
@@ -68,6 +75,9 @@ func diagnose(own Condition, hearings []hearing) string {
 	keepsUp := func(h hearing) bool {
 		return h.sound() && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
 	}
+	ahead := func(h hearing) bool {
+		return h.testimony.Own.Applied > own.Applied && h.testimony.Own.LogWrite*contrast <= sickLag
+	}
 
 	// A witness without a store says nothing about disks, and an idle store nothing about their speed. One that does not answer may
 	// have left long ago: a stalled disk also stalls the local log.
@@ -80,7 +90,9 @@ func diagnose(own Condition, hearings []hearing) string {
 	case own.StoreFault != "" && most(storing, hearing.sound):
 		return own.StoreFault
 	case own.StoreLag >= sickLag && most(writing, keepsUp):
-		return fmt.Sprintf("its store has not synced a write for %v, while those of other nodes keep up", sickLag)
+		return fmt.Sprintf("its store has not finished a write or read for %v, while those of other nodes keep up", sickLag)
+	case own.logStalls() && most(storing, ahead):
+		return fmt.Sprintf("a write to its Raft log takes over %v, while other nodes keep up", sickLog)
 	case slices.ContainsFunc(hearings, hearing.timely):
 	case slices.ContainsFunc(hearings, hearing.connected):
 		return fmt.Sprintf("its round trips to other nodes take over %v, while those reach each other quickly", sickTrip)

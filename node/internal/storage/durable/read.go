@@ -75,6 +75,9 @@ func (w *Writer) read(ctx context.Context, home segue.ShardID, only segue.Addres
 	query := store.Query{Prefix: []byte(processPrefix)}
 	if only != (segue.Address{}) {
 		query.Prefix = headKey(only)
+
+		w.beginRead()
+		defer w.endRead()
 	}
 
 	return w.scan(ctx, home, query, yield)

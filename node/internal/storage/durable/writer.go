@@ -76,10 +76,11 @@ type Writer struct {
 	urgent    bool
 	compacted []job
 
-	oldest atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
-	latest atomic.Pointer[timedCommit]
-	health health
-	former former
+	oldest  atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
+	awaited pendingReads
+	latest  atomic.Pointer[timedCommit]
+	health  health
+	former  former
 
 	rebuilds rebuilds
 	scrub    scrubQueue
