@@ -213,14 +213,17 @@ func (w *sickWorld) remove(side *[]*machine) {
 }
 
 // terminate deletes machines as Kubernetes does: whatever their exit status, and by force after the grace period.
-// It spares and returns those whose stop a crash of all nodes has hit or has made fail, because that crash destroys no disk.
+// It spares and returns those that a crash of all nodes has hit before or during their stop, because that crash destroys no disk.
 func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 	w.inspect() // a later node may lack the events so far
 	w.notef("stop and delete %v", group)
 
+	crashed := map[*machine]bool{} // those that have not rejoined since
+
 	for _, m := range group {
 		m.enabled = false
 		if m.run != nil {
+			crashed[m] = w.struck && m.run.Ready(w.t.Context()) != nil
 			m.run.stopping = true
 			m.run.Terminate()
 		}
@@ -235,7 +238,7 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 			switch {
 			case m.run != nil:
 				continue
-			case w.drawn.trouble == allCrash && w.struck && m.exit != nil:
+			case w.drawn.trouble == allCrash && (crashed[m] || errors.Is(m.exit, errKilled)):
 				spared = append(spared, m)
 			default:
 				w.departed[m.name] = time.Now()
