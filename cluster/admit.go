@@ -158,10 +158,10 @@ const joinCommits = 3
 
 var opJoining = bareOp[nodeBody]{code: codeJoining}
 
-// serveJoining handles opJoining on the leader. A node whose disk is far slower than the leader's is suspended nonetheless, so that no
+// serveJoining handles opJoining on the leader. A node whose disk is far slower than all others is suspended nonetheless, so that no
 // shard or mirror waits for it.
 func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody) error {
-	patience := c.cfg.Lease + joinCommits*allowanceFor(c.disks.own())
+	patience := c.cfg.Lease + joinCommits*allowanceFor(c.disks.slowestBesides(from))
 
 	c.machine.View(func(t *ownership.Table) {
 		if m := t.Members[from]; m.Start == b.Start {

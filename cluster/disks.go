@@ -28,6 +28,8 @@ const (
 type disks struct {
 	store   *consensus.Store
 	slowest atomic.Int64 // in milliseconds, as the leader last reported it
+
+	polled atomic.Pointer[map[segue.NodeID]int64] // on the leader, the times that the last polls have collected
 }
 
 // DiskAllowance returns the time that slow disks may currently add to a change of the table, or 0 while all are fast.
@@ -59,6 +61,21 @@ func (c *Cluster) electionLimit() time.Duration { return leaderlessAfter + c.Dis
 
 // own returns the duration of this node's writes, including a pending one.
 func (d *disks) own() time.Duration { return max(d.store.WriteTime()) }
+
+// slowestBesides returns, on the leader, the longest write of any node but one.
+func (d *disks) slowestBesides(node segue.NodeID) time.Duration {
+	slowest := d.own()
+
+	if polled := d.polled.Load(); polled != nil {
+		for id, ms := range *polled {
+			if id != node {
+				slowest = max(slowest, time.Duration(ms)*time.Millisecond)
+			}
+		}
+	}
+
+	return slowest
+}
 
 // reported returns the duration of this node's completed writes in milliseconds, or 0 if it has stalled: peers
 // should not wait longer for a disk that makes no progress.

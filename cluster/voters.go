@@ -208,12 +208,12 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 
 	var (
 		wg sync.WaitGroup
-		mu sync.Mutex // guards answers, slow and slowest
+		mu sync.Mutex // guards answers, slow and writes
 	)
 
 	answers, slow := map[segue.NodeID]voters.Progress{}, map[segue.NodeID]bool{}
 	began := time.Now()
-	slowest := v.c.disks.reported()
+	writes := map[segue.NodeID]int64{v.c.id: v.c.disks.reported()}
 
 	for _, id := range ids {
 		before := v.progress[id]
@@ -237,14 +237,15 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 			defer mu.Unlock()
 
 			answers[id], slow[id] = p, err == nil && time.Since(began) > v.c.cfg.stretch(pollTimeout)
-			slowest = max(slowest, status.SlowestWrite)
+			writes[id] = status.SlowestWrite
 		})
 	}
 
 	wg.Wait()
 	maps.Copy(v.progress, answers)
 	v.observeLinks(slow)
-	v.c.disks.slowest.Store(slowest)
+	v.c.disks.polled.Store(&writes)
+	v.c.disks.slowest.Store(slices.Max(slices.Collect(maps.Values(writes))))
 }
 
 // act carries out one action.
