@@ -114,10 +114,10 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		even = even != s.Voter
 	}
 
-	timeout := v.thresholds(&view)
+	timeout := v.thresholds(&view, even)
 	v.poll(ctx, v.due(&view), view.Commit, timeout)
 
-	timeout = v.thresholds(&view) // the polls may have changed them
+	timeout = v.thresholds(&view, even) // the polls may have changed them
 	view.Now, view.Progress = time.Now(), v.progress
 
 	v.c.machine.View(func(t *ownership.Table) { view.Table = v.c.profiles.annotate(t.Clone()) })

@@ -12,8 +12,10 @@ const unreliableFor = 5 * time.Second
 
 // A link is what the polls have shown of the way to one node.
 type link struct {
-	missedAt int64     // on the clock of leases: a renewal after this shows that the node runs despite its missed polls; 0 without any
-	failedAt time.Time // when the node last proved to be running after a missed or slow poll
+	inc      segue.Incarnation // a restart explains missed polls
+	quick    bool              // the last poll was answered in the usual time
+	missedAt int64             // on the clock of leases: a renewal after this shows that the node runs despite its missed polls; 0 without any
+	failedAt time.Time         // when the node last proved to be running after a missed or slow poll
 }
 
 // observeLinks updates the links after a round of polls. The argument slow holds the nodes whose answers took longer than usual.
@@ -21,11 +23,16 @@ func (v *votersWork) observeLinks(slow map[segue.NodeID]bool) {
 	links := make(map[segue.NodeID]link, len(v.progress))
 
 	for id, p := range v.progress {
-		l := v.links[id]
-
-		if slow[id] || (l.missedAt != 0 && (p.Missed == 0 || v.c.leases.RenewedSince(new(v.c.record(id)), l.missedAt))) {
-			l = link{failedAt: time.Now()}
+		l, m := v.links[id], v.c.record(id)
+		if l.inc != m.Inc {
+			l = link{inc: m.Inc}
 		}
+
+		if slow[id] || (l.missedAt != 0 && (p.Missed == 0 || v.c.leases.RenewedSince(&m, l.missedAt))) {
+			l.missedAt, l.failedAt = 0, time.Now()
+		}
+
+		l.quick = p.Missed == 0 && !slow[id]
 
 		if p.Missed > 0 && l.missedAt == 0 {
 			l.missedAt = v.c.leases.now() + int64(pollTimeout) // a dead node's last renewal may still be in flight
@@ -39,10 +46,16 @@ func (v *votersWork) observeLinks(slow map[segue.NodeID]bool) {
 
 // linksFail reports whether the polls of most nodes fail although those run. The leader would then take them for dead, and shrink the
 // voters around itself, the one node that may be sick.
-func (v *votersWork) linksFail() bool {
+//
+// With an even number of voters, one quick answer refutes that: slow polls would notice the loss of half of them too late.
+func (v *votersWork) linksFail(even bool) bool {
 	failing := 0
 
 	for _, l := range v.links {
+		if even && l.quick {
+			return false
+		}
+
 		if time.Since(l.failedAt) < unreliableFor {
 			failing++
 		}
@@ -52,16 +65,17 @@ func (v *votersWork) linksFail() bool {
 }
 
 // thresholds sets the thresholds for judging nodes, and returns the timeout of a poll.
-func (v *votersWork) thresholds(view *voters.View) (timeout time.Duration) {
+func (v *votersWork) thresholds(view *voters.View, even bool) (timeout time.Duration) {
+	failing := v.linksFail(even)
 	timeout = v.c.cfg.stretch(pollTimeout)
 	v.config = voters.Config{MaxContact: v.c.cfg.stretch(2 * pollSeldom), Confirm: v.c.cfg.stretch(pollTimeout + pollOften)}
 
-	if asked, leaves := view.Leaving[v.c.id]; v.linksFail() || (leaves && view.Now.Sub(asked) > successorPatience) {
+	if asked, leaves := view.Leaving[v.c.id]; failing || (leaves && view.Now.Sub(asked) > successorPatience) {
 		timeout = slowPollTimeout
 		v.config = voters.Config{MaxContact: 3 * slowPollTimeout, Confirm: 2 * slowPollTimeout, MinStable: pollOften}
 	}
 
-	if v.linksFail() {
+	if failing {
 		v.config.MaxMissed = slowMisses
 	}
 

@@ -514,3 +514,45 @@ func TestSwapOutlastsAShortCutOfTheOwner(t *testing.T) {
 		w.expectNoEvent("shard.returned")
 	})
 }
+
+// The new release falls silent while it has two of four votes, shortly after a delay of the leader's links.
+func TestLeaderRescuesItsQuorumAfterADelay(t *testing.T) {
+	t.Parallel()
+
+	onWard(t, "deploy", "--production", func(w *ward) {
+		fresh := w.deploy("2.0.0", 3)
+		w.WaitReady(fresh...)
+		time.Sleep(3 * time.Second)
+
+		until, leader := time.Now().Add(450*time.Millisecond), w.addrOf(w.leader)
+
+		w.Network().Delay(func(from, _ netip.Addr) time.Duration {
+			if from != leader {
+				return 0
+			}
+
+			return max(time.Until(until), 0)
+		})
+		time.Sleep(2 * time.Second)
+		w.second.Terminate()
+		w.third.Terminate()
+
+		for deadline := time.Now().Add(20 * time.Second); strings.Count(w.leader.Log.String(), "action=promote") < 2; {
+			if time.Now().After(deadline) {
+				w.t.Fatal("no second promotion")
+			}
+
+			time.Sleep(time.Millisecond)
+		}
+
+		w.Partition(fresh...)
+		w.Kill(fresh...)
+		time.Sleep(4 * time.Second)
+
+		if strings.Contains(w.leader.Log.String(), "failed to contact quorum") {
+			w.t.Error("the leader has stepped down")
+		}
+
+		w.Kill(w.Nodes()...)
+	})
+}
