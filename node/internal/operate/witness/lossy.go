@@ -2,36 +2,41 @@ package witness
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
 )
 
-// lossWindow is how long a round trip is remembered.
-const lossWindow = 8 * time.Second
+const (
+	// A node's links are lossy if lateTrips of its round trips within lossWindow were late, and none between its witnesses for twice as
+	// long. If all links are alike, the chance of that is 2^-lateTrips.
+	lateTrips  = 7
+	lossWindow = 30 * time.Second
+)
 
 // A tripLog remembers recent examinations. Lossy links delay only some round trips, and rarely all those of one examination.
 type tripLog struct {
-	slowAt      map[segue.NodeID]time.Time // the last slow round trip to each witness
-	connectedAt time.Time                  // when a witness last reached another quickly
-	troubledAt  time.Time                  // when one last did not
+	late        []lateTrip // oldest first
+	connectedAt time.Time  // when a witness last reached another quickly
+	troubledAt  time.Time  // when one last did not
+}
+
+// A lateTrip took longer than the witnesses may take to reach each other.
+type lateTrip struct {
+	at      time.Time
+	witness segue.NodeID
+	slow    bool // it was not even timely
 }
 
 // diagnose adds an examination, and returns why this node's links are lossy, or "".
 func (l *tripLog) diagnose(hearings []hearing, now time.Time) string {
-	recent := func(at time.Time) bool { return now.Sub(at) < lossWindow }
-
-	if l.slowAt == nil {
-		l.slowAt = map[segue.NodeID]time.Time{}
-	}
-
-	maps.DeleteFunc(l.slowAt, func(_ segue.NodeID, at time.Time) bool { return !recent(at) })
+	l.late = slices.DeleteFunc(l.late, func(t lateTrip) bool { return now.Sub(t.at) >= lossWindow })
+	before := len(l.late)
 
 	for _, h := range hearings {
-		if !h.timely() {
-			l.slowAt[h.witness] = now
+		if !h.answered || h.trip*contrast > sickTrip {
+			l.late = append(l.late, lateTrip{at: now, witness: h.witness, slow: !h.timely()})
 		}
 
 		if h.connected() {
@@ -41,13 +46,23 @@ func (l *tripLog) diagnose(hearings []hearing, now time.Time) string {
 		}
 	}
 
-	slowNow := slices.ContainsFunc(hearings, func(h hearing) bool { return !h.timely() })
-	if !slowNow || len(l.slowAt) < 2 || !recent(l.connectedAt) || recent(l.troubledAt) {
+	alone := now.Sub(l.connectedAt) < lossWindow && now.Sub(l.troubledAt) >= 2*lossWindow
+	if !alone || len(l.late) == before || len(l.late) < lateTrips || l.slowLinks() < 2 {
 		return ""
 	}
 
 	return fmt.Sprintf("its round trips to several nodes often take over %v, while those reach each other quickly", sickTrip)
 }
 
-// suspicious reports whether a slow round trip is still remembered.
-func (l *tripLog) suspicious() bool { return len(l.slowAt) > 0 }
+// slowLinks counts the witnesses to which a round trip was slow.
+func (l *tripLog) slowLinks() int {
+	slow := map[segue.NodeID]bool{}
+
+	for _, t := range l.late {
+		if t.slow {
+			slow[t.witness] = true
+		}
+	}
+
+	return len(slow)
+}

@@ -123,7 +123,7 @@ func (s *Service) Run(ctx context.Context) {
 	)
 
 	for clock.Pause(ctx, examEvery) {
-		if !s.mayBeSick() && evidence == 0 && !trips.suspicious() && s.sickness.Load() == nil {
+		if !s.mayBeSick() && evidence == 0 && trips.slowLinks() == 0 && s.sickness.Load() == nil {
 			continue
 		}
 

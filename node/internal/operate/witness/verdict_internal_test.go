@@ -132,23 +132,28 @@ func TestLinksAreLossyIfSeveralAreSlowInTurn(t *testing.T) {
 	}
 
 	first := []hearing{from(1, slow, quick), from(2, quick, quick)}
+	other := []hearing{from(1, quick, quick), from(2, slow, quick)}
 
 	for name, c := range map[string]struct {
-		second []hearing
-		after  time.Duration
-		lossy  bool
+		earlier int // examinations in which the first link is slow
+		last    []hearing
+		after   time.Duration
+		lossy   bool
 	}{
-		"the other link is slow next": {[]hearing{from(1, quick, quick), from(2, slow, quick)}, time.Second, true},
-		"much later":                  {[]hearing{from(1, quick, quick), from(2, slow, quick)}, lossWindow, false},
-		"it is always the same link":  {first, time.Second, false},
-		"other links are slow too":    {[]hearing{from(1, quick, slow), from(2, slow, quick)}, time.Second, false},
+		"the other link is slow next": {lateTrips - 1, other, time.Second, true},
+		"it may be chance":            {lateTrips - 2, other, time.Second, false},
+		"much later":                  {lateTrips, other, lossWindow, false},
+		"it is always the same link":  {lateTrips, first, time.Second, false},
+		"other links are slow too":    {lateTrips, []hearing{from(1, quick, slow), from(2, slow, quick)}, time.Second, false},
 	} {
 		var log tripLog
 
 		now := time.Now()
-		log.diagnose(first, now)
+		for range c.earlier {
+			log.diagnose(first, now)
+		}
 
-		if why := log.diagnose(c.second, now.Add(c.after)); (why != "") != c.lossy {
+		if why := log.diagnose(c.last, now.Add(c.after)); (why != "") != c.lossy {
 			t.Errorf("%s: diagnosis %q, want lossy = %t", name, why, c.lossy)
 		}
 	}
