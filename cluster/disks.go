@@ -47,8 +47,9 @@ func allowanceFor(write time.Duration) time.Duration {
 	return min(writesPerCommit*write, maxAllowance)
 }
 
-// LogWriteTime returns how long a write to this node's Raft log takes, including a pending one.
-func (c *Cluster) LogWriteTime() time.Duration { return c.disks.own() }
+// ProbeDisk returns how long a write to this node's Raft log takes. It makes one if none was measured lately, which continues when ctx
+// is done.
+func (c *Cluster) ProbeDisk(ctx context.Context) (time.Duration, error) { return c.store.Probe(ctx) }
 
 // withCommits returns a context for an operation that takes at most timeout on fast disks, and waits for a number of
 // commits in sequence.

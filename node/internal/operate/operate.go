@@ -280,7 +280,7 @@ func newWitness(b Below, slow *slowness.Monitor) *witness.Service {
 
 	if w := b.Storage.Writer; w != nil && !w.Store.Shared() {
 		service.Store = func() witness.Condition {
-			condition := witness.Condition{Stores: true, StoreLag: max(w.Lag(), w.ReadLag()), LastCommit: w.LastCommit()}
+			condition := witness.Condition{Stores: true, StoreLag: w.Lag(), ReadLag: w.ReadLag(), LastCommit: w.LastCommit()}
 			if err := errors.Join(w.Fault(), w.Reserve.AdmitShard()); err != nil {
 				condition.StoreFault = err.Error()
 			}

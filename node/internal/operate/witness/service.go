@@ -37,6 +37,8 @@ var (
 // A Question asks a witness how it reaches a suspect, or with a zero Suspect only for an answer. It is part of the wire format.
 type Question struct {
 	Suspect handoff.Peer `msgpack:"p"`
+	// ProbeDisk asks about the witness's disk instead.
+	ProbeDisk bool `msgpack:"d,omitempty"`
 }
 
 // OpTestify is answered by [Service.Serve].
@@ -78,12 +80,24 @@ func (s *Service) Dropping(mirror segue.NodeID) { s.dropped.Store(&droppedMirror
 func (s *Service) Serve(ctx context.Context, q *Question) (*Testimony, error) {
 	t := &Testimony{Own: s.condition(), Inc: s.Cluster.Inc(), Lapsing: s.Cluster.Lapsing()}
 
-	if !q.Suspect.Node.IsZero() {
-		h := s.hear(ctx, q.Suspect.Node, handoff.Peer{}, slowTrip)
+	if q.ProbeDisk {
+		t.DiskWorks = s.probeDisk(ctx)
+	} else if !q.Suspect.Node.IsZero() {
+		h := s.hear(ctx, q.Suspect.Node, Question{}, slowTrip)
 		t.Took, t.Reached = h.trip, h.answered && (h.testimony == nil || (h.testimony.Inc == q.Suspect.Inc && !h.testimony.Lapsing))
 	}
 
 	return t, nil
+}
+
+// probeDisk reports whether a write to this node's disk is quick.
+func (s *Service) probeDisk(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, sickLag/contrast)
+	defer cancel()
+
+	took, err := s.Cluster.ProbeDisk(ctx)
+
+	return err == nil && took*contrast <= sickLag
 }
 
 // Blame implements [handoff.Config].Blame and [cluster.Config].Blame.
@@ -104,7 +118,7 @@ func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 	}
 
 	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, _ int, w handoff.Peer) (hearing, error) {
-		return s.hear(ctx, w.Node, mirror, 2*slowTrip), nil
+		return s.hear(ctx, w.Node, Question{Suspect: mirror}, 2*slowTrip), nil
 	})
 
 	if slices.ContainsFunc(hearings, hearing.convicts) {
@@ -127,7 +141,7 @@ func (s *Service) Run(ctx context.Context) {
 			continue
 		}
 
-		hearings := s.examine(ctx)
+		hearings := s.examine(ctx, s.condition())
 		why := cmp.Or(diagnose(s.condition(), hearings), trips.diagnose(hearings, time.Now()))
 		evidence = evidence.add(why != "", hearings)
 
@@ -148,18 +162,22 @@ func (s *Service) mayBeSick() bool {
 	own := s.condition()
 	slow := slices.ContainsFunc(slices.Collect(maps.Values(s.Trips())), func(trip time.Duration) bool { return trip >= sickTrip })
 
-	return s.suspected.Swap(false) || slow || own.StoreFault != "" || own.StoreLag >= sickLag || own.logStalls()
+	return s.suspected.Swap(false) || slow || own.StoreFault != "" || max(own.StoreLag, own.ReadLag) >= sickLag || own.LogStalled
 }
 
 // examine asks each witness about the next. It takes two to show that this node is the slow one.
-func (s *Service) examine(ctx context.Context) []hearing {
+func (s *Service) examine(ctx context.Context, own Condition) []hearing {
+	if own.ReadLag >= sickLag {
+		s.probeDisk(ctx) // a later examination sees it stall
+	}
+
 	witnesses := s.witnesses(segue.NodeID{})
 	if len(witnesses) < 2 {
 		return nil
 	}
 
 	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, w handoff.Peer) (hearing, error) {
-		return s.hear(ctx, w.Node, witnesses[(i+1)%len(witnesses)], examTimeout), nil
+		return s.hear(ctx, w.Node, Question{Suspect: witnesses[(i+1)%len(witnesses)], ProbeDisk: own.LogStalled}, examTimeout), nil
 	})
 
 	return hearings
@@ -186,13 +204,13 @@ func (s *Service) witnesses(except segue.NodeID) []handoff.Peer {
 	return all[:min(len(all), maxWitnesses)]
 }
 
-// hear asks a witness about a suspect.
-func (s *Service) hear(ctx context.Context, witness segue.NodeID, suspect handoff.Peer, limit time.Duration) hearing {
+// hear asks a witness a question.
+func (s *Service) hear(ctx context.Context, witness segue.NodeID, q Question, limit time.Duration) hearing {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	began := time.Now()
-	t, err := OpTestify.Ask(ctx, s.Peers, witness, &Question{Suspect: suspect})
+	t, err := OpTestify.Ask(ctx, s.Peers, witness, &q)
 
 	h := hearing{witness: witness, trip: time.Since(began), answered: err == nil || errors.Is(err, segue.ErrUnsupported), testimony: t}
 	if t != nil {
@@ -207,8 +225,7 @@ func (s *Service) condition() (c Condition) {
 		c = s.Store()
 	}
 
-	c.Sick, c.LogWrite = s.sickness.Load() != nil, s.Cluster.LogWriteTime()
-	s.Cluster.Table(func(t *ownership.Table) { c.Applied = t.Index })
+	c.Sick, c.LogStalled = s.sickness.Load() != nil, c.Stores && s.Cluster.DiskStalls()
 
 	return c
 }

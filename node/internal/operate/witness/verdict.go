@@ -12,8 +12,7 @@ import (
 const (
 	slowTrip = 500 * time.Millisecond // a round trip that incriminates one of its ends
 	sickTrip = 800 * time.Millisecond // a node's own round trips, with which its confirmations are about to time out
-	sickLag  = 3 * time.Second        // the age of a store's oldest unsynced write, or the time without the answer to a read
-	sickLog  = 5 * time.Second        // a write to the Raft log
+	sickLag  = 3 * time.Second        // the age of a store's oldest unsynced write
 
 	// How many times faster the others must be. Without that difference the whole cluster is slow, and a failover
 	// would only add to its work.
@@ -29,12 +28,10 @@ type Condition struct {
 	Stores     bool          `msgpack:"e,omitempty"` // it has an embedded store
 	LastCommit time.Duration `msgpack:"c,omitempty"` // how long that took, or 0 if the store has been idle
 
-	// The Raft log shares its disk with an embedded store, and shows a stall while that is idle.
-	LogWrite time.Duration `msgpack:"w,omitempty"`
-	Applied  uint64        `msgpack:"a,omitempty"` // the index of its table
+	// The Raft log shares its disk with an embedded store. Probes of it show a stall while the store writes nothing.
+	ReadLag    time.Duration `msgpack:"-"`
+	LogStalled bool          `msgpack:"-"`
 }
-
-func (c Condition) logStalls() bool { return c.Stores && c.LogWrite >= sickLog }
 
 // A Testimony is the answer of a witness. It is part of the wire format.
 type Testimony struct {
@@ -42,6 +39,8 @@ type Testimony struct {
 	Inc segue.Incarnation `msgpack:"i"`
 	// Lapsing is set while the witness lets its lease expire. As a suspect, it then counts as not reached.
 	Lapsing bool `msgpack:"y,omitempty"`
+	// DiskWorks is set if the witness was asked to probe its disk, and the write was quick.
+	DiskWorks bool `msgpack:"d,omitempty"`
 	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether that incarnation answered.
 	Took    time.Duration `msgpack:"t,omitempty"`
 	Reached bool          `msgpack:"r,omitempty"`
@@ -75,9 +74,6 @@ func diagnose(own Condition, hearings []hearing) string {
 	keepsUp := func(h hearing) bool {
 		return h.sound() && max(h.testimony.Own.StoreLag, h.testimony.Own.LastCommit)*contrast <= sickLag
 	}
-	ahead := func(h hearing) bool {
-		return h.testimony.Own.Applied > own.Applied && h.testimony.Own.LogWrite*contrast <= sickLag
-	}
 
 	// A witness without a store says nothing about disks, and an idle store nothing about their speed. One that does not answer may
 	// have left long ago: a stalled disk also stalls the local log.
@@ -90,9 +86,9 @@ func diagnose(own Condition, hearings []hearing) string {
 	case own.StoreFault != "" && most(storing, hearing.sound):
 		return own.StoreFault
 	case own.StoreLag >= sickLag && most(writing, keepsUp):
-		return fmt.Sprintf("its store has not finished a write or read for %v, while those of other nodes keep up", sickLag)
-	case own.logStalls() && most(storing, ahead):
-		return fmt.Sprintf("a write to its Raft log takes over %v, while other nodes keep up", sickLog)
+		return fmt.Sprintf("its store has not synced a write for %v, while those of other nodes keep up", sickLag)
+	case own.LogStalled && most(storing, func(h hearing) bool { return h.testimony.DiskWorks }):
+		return "its disk has stalled, while those of other nodes work"
 	case slices.ContainsFunc(hearings, hearing.timely):
 	case slices.ContainsFunc(hearings, hearing.connected):
 		return fmt.Sprintf("its round trips to other nodes take over %v, while those reach each other quickly", sickTrip)

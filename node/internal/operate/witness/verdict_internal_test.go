@@ -61,8 +61,8 @@ func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
 		slowDisk = heard(quick, quick, Condition{Stores: true, LastCommit: time.Second})
 		near     = heard(quick, quick, well)
 		far      = heard(slow, quick, well)
-		logStuck = Condition{Stores: true, LogWrite: sickLog, Applied: 1}
-		ahead    = heard(quick, quick, Condition{Stores: true, Applied: 2})
+		logStuck = Condition{Stores: true, LogStalled: true}
+		probed   = hearing{trip: quick, answered: true, testimony: &Testimony{Own: well, DiskWorks: true}}
 		timedOut = hearing{trip: examTimeout}
 	)
 
@@ -86,9 +86,9 @@ func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
 		"all hosts are full":         {full, []hearing{keeper, keeper, heard(quick, quick, full)}, false},
 		"another node has yielded":   {full, []hearing{near, heard(quick, quick, Condition{Stores: true, Sick: true})}, false},
 		"a witness has left":         {full, []hearing{near, {trip: quick}}, true},
-		"its log stalls":             {logStuck, []hearing{ahead, ahead}, true},
-		"no log has advanced":        {logStuck, []hearing{near, near}, false},
-		"all logs are slow":          {logStuck, []hearing{ahead, heard(quick, quick, Condition{Stores: true, LogWrite: time.Second, Applied: 2})}, false},
+		"its log stalls":             {logStuck, []hearing{probed, probed}, true},
+		"other logs stall too":       {logStuck, []hearing{probed, near}, false},
+		"only its reads are slow":    {Condition{Stores: true, ReadLag: time.Minute}, []hearing{near, near}, false},
 		"there is no witness":        {full, nil, false},
 	} {
 		if why := diagnose(c.own, c.hearings); (why != "") != c.sick {
