@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -153,6 +154,44 @@ func TestTransfersToAStalledVoterThatThenDies(t *testing.T) {
 
 		close(back)
 		stopAll(t, append(rest, stalled)...)
+	})
+}
+
+func TestTransferUnderLoadAfterAFailedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, t.TempDir())
+		target, rest := onDisk(t, newNetwork(), s)
+		leader := rest[0]
+
+		must(t, target.TransferTo(t.Context(), leader.ID()))
+		propose(t, leaderOf(t, leader), 0, 1)
+		time.Sleep(time.Second)
+
+		var (
+			delay atomic.Int64
+			done  atomic.Bool
+			load  sync.WaitGroup
+		)
+
+		delay.Store(int64(1500 * time.Millisecond))
+		consensus.SetFault(s, only("appending", func() error { time.Sleep(time.Duration(delay.Load())); return nil }))
+		propose(t, leader, 1, 1)
+		wantErr(t, "transfer to a slow voter", leader.TransferTo(t.Context(), target.ID()), segue.ErrRetry)
+		delay.Store(int64(30 * time.Millisecond))
+
+		load.Go(func() {
+			for ; !done.Load(); time.Sleep(20 * time.Millisecond) {
+				_, _, _ = leader.Propose(t.Context(), []byte("x")) // the transfer fails some
+			}
+		})
+		time.Sleep(5 * time.Second)
+
+		err := leader.TransferTo(t.Context(), target.ID())
+
+		done.Store(true)
+		load.Wait()
+		must(t, err)
+		stopAll(t, append(rest, target)...)
 	})
 }
 

@@ -21,10 +21,8 @@ type Raft struct {
 	leaderSignal changeSignal // signals a change of the leader or of this node's state
 	deposed      changeSignal // signals that another node leads, while Raft waits for the disk and cannot end the pending calls
 
-	away  sync.Map // keys are the followers that this leader cannot reach
-	busy  sync.Map // keys are the followers whose replication waits for an answer
-	tried sync.Map // keys are the followers to which a transfer of leadership has failed
-
+	away      sync.Map // keys are the followers that this leader cannot reach
+	guard     transferGuard
 	transfers atomic.Int32 // pending transfers of leadership
 	newer     atomic.Pointer[termLeader]
 

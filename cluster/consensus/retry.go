@@ -22,7 +22,7 @@ type retryTransport struct {
 	notifier   *commitNotifier
 	campaigner *campaigner
 	away       *sync.Map // set of the followers that are currently unreachable
-	busy       *sync.Map // set of the followers whose replication waits for an answer
+	guard      *transferGuard
 	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
 	depose func(raft.RPC) bool // see [Raft.depose]
@@ -67,8 +67,7 @@ func (p *retryTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	if !heartbeat(args) {
-		p.busy.Store(id, true)
-		defer p.busy.Delete(id)
+		defer p.guard.replicating(id)()
 	}
 
 	for first := true; ; first = false {
@@ -95,8 +94,7 @@ func (p *retryTransport) AppendEntries(
 func (p *retryTransport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	p.busy.Store(id, true)
-	defer p.busy.Delete(id)
+	defer p.guard.replicating(id)()
 
 	err := p.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 	if err != nil {

@@ -44,7 +44,7 @@ func (r *Raft) Run(ctx context.Context) error {
 	log := &resettableLog{LogStore: r.cfg.Store.raftLogs()}
 
 	node, err := r.start(log, &retryTransport{
-		NetworkTransport: trans, link: l, notifier: h, away: &r.away, busy: &r.busy,
+		NetworkTransport: trans, link: l, notifier: h, away: &r.away, guard: &r.guard,
 		wanted: r.wanted, depose: r.depose, inbox: r.inbox,
 		campaigner: &campaigner{r: r, link: l, trans: trans},
 	})

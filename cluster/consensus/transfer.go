@@ -46,14 +46,9 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 		return fmt.Errorf("it is unreachable: %w", segue.ErrRetry)
 	}
 
-	// A failed transfer stays queued until the replication to its target is idle. Behind it, another one would ignore its timeout,
-	// and Raft would refuse proposals for as long as the target is away.
-	_, tried := r.tried.Load(serverID(id))
-	if _, busy := r.busy.Load(serverID(id)); tried && busy {
+	if !r.guard.admits(serverID(id)) {
 		return fmt.Errorf("it has not caught up since the last attempt: %w", segue.ErrRetry)
 	}
-
-	r.tried.Delete(serverID(id))
 
 	if extra := r.cfg.DiskAllowance(); extra > 0 { // the target must write its pending entries within the election timeout
 		r.restartElectionTimer(extra)
@@ -69,7 +64,7 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 		return struct{}{}, transferError(node, node.LeadershipTransferToServer(serverID(id), address(id)).Error())
 	})
 	if err != nil {
-		r.tried.Store(serverID(id), true)
+		r.guard.fail(serverID(id))
 
 		return err
 	}
