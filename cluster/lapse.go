@@ -56,7 +56,7 @@ func (c *Cluster) lapses(ctx context.Context) bool {
 // entry that made it the owner.
 func (c *Cluster) mustYield() bool {
 	var told yieldBody
-	if grant := c.lastGrant.Load(); grant != nil {
+	if grant := c.lastGrant.Load(); grant != nil && !c.record(c.id).Suspended { // then the local table is newer
 		told = grant.Yield
 	}
 

@@ -47,7 +47,7 @@ func (s *stream) resumable(ctx context.Context, l *resumableConn, renew renewal)
 	var (
 		mark  uint64    // total bytes received by both ends when the last connection began
 		empty int       // consecutive connections that broke without carrying data
-		since time.Time // when the first of them began
+		since time.Time // when those reached the limit
 	)
 
 	l.session = s.far.session
@@ -71,6 +71,9 @@ func (s *stream) resumable(ctx context.Context, l *resumableConn, renew renewal)
 		empty++
 		if received+position != mark {
 			mark, empty = received+position, 0
+		}
+
+		if empty == maxEmptyConns {
 			since = time.Now()
 		}
 

@@ -106,7 +106,7 @@ func (g *Grantor) Lateness(m *ownership.Member, now int64) Lateness {
 	switch silence, lease := g.countedSilence(m, now), g.leaseOf(m); {
 	case g.recordOf(m, now).revoked, silence >= g.waitFor(m)+lease:
 		return Overdue
-	case silence >= g.waitFor(m)-lease/2:
+	case silence >= g.waitFor(m)-lease*3/4:
 		return Late
 	}
 
