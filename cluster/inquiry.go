@@ -60,7 +60,8 @@ func (q *inquiries) late(m *ownership.Member) bool {
 
 // inquire asks the witnesses until one confirms the fault, and ends when the member is no longer late.
 func (q *inquiries) inquire(ctx context.Context, node segue.NodeID, inc segue.Incarnation, doubted *atomic.Bool) {
-	for convicted := false; ; {
+	// The cluster does not outlive a sole voter, so nothing is gained by doubting it.
+	for convicted := len(voterIDs(q.c.raft)) < 2; ; {
 		convicted = convicted || q.c.cfg.Blame(ctx, node, inc) != nil
 		doubted.Store(!convicted)
 
