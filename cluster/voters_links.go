@@ -14,7 +14,7 @@ const unreliableFor = 5 * time.Second
 type link struct {
 	inc      segue.Incarnation // a restart explains missed polls
 	quick    bool              // the last poll was answered in the usual time
-	missedAt int64             // on the clock of leases: a renewal after this shows that the node runs despite its missed polls; 0 without any
+	missedAt int64             // by the clock of leases, or 0; a later renewal shows that the node runs despite missed polls
 	failedAt time.Time         // when the node last proved to be running after a missed or slow poll
 }
 

@@ -67,7 +67,8 @@ func (p *retryTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	if !heartbeat(args) {
-		defer p.guard.replicating(id)()
+		p.guard.begin(id)
+		defer p.guard.end(id)
 	}
 
 	for first := true; ; first = false {
@@ -94,7 +95,8 @@ func (p *retryTransport) AppendEntries(
 func (p *retryTransport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	defer p.guard.replicating(id)()
+	p.guard.begin(id)
+	defer p.guard.end(id)
 
 	err := p.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 	if err != nil {

@@ -18,14 +18,12 @@ type transferGuard struct {
 	failed map[raft.ServerID]int // the answers that must still follow a failed transfer
 }
 
-// replicating records that a request to a follower begins. The returned function records its end.
-func (g *transferGuard) replicating(id raft.ServerID) (done func()) {
-	g.add(&g.busy, id, 1)
+// begin records a request that replicates to a follower.
+func (g *transferGuard) begin(id raft.ServerID) { g.add(&g.busy, id, 1) }
 
-	return func() {
-		g.add(&g.busy, id, -1)
-		g.add(&g.failed, id, -1)
-	}
+func (g *transferGuard) end(id raft.ServerID) {
+	g.add(&g.busy, id, -1)
+	g.add(&g.failed, id, -1)
 }
 
 func (g *transferGuard) fail(id raft.ServerID) { g.add(&g.failed, id, flushingAnswers) }
