@@ -33,13 +33,32 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		}
 	}
 
-	if err != nil || heard > voters/2 {
+	if err != nil || heard > voters/2 || (2*heard == voters && w.hearsMostMembers(t)) {
 		return false
 	}
 
 	w.c.leases.ResetSilence(w.c.leases.now())
 
 	return true
+}
+
+// hearsMostMembers breaks a tie of the voters. Otherwise a leader of two would hand over to the other if that were the sick one.
+func (w *work) hearsMostMembers(t *ownership.Table) bool {
+	members, heard := 0, 0
+
+	for id, m := range t.Members {
+		if m.Fenced {
+			continue
+		}
+
+		members++
+
+		if id == w.c.id || w.c.leases.Leased(&m, w.c.leases.now()) {
+			heard++
+		}
+	}
+
+	return heard > members/2
 }
 
 // rejoinsSlowly reports whether gossip shows that a member has restarted, while slow disks make each request to join outlast a lease.

@@ -1,8 +1,10 @@
 package voters
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
 )
@@ -197,6 +199,15 @@ func (k *planner) candidate(n, live int) *nodeState {
 
 	if stay >= reach {
 		return nil
+	}
+
+	// The quorum will depend on the second voter, so of equally fit nodes it is the one that has followed the longest.
+	if n == 1 {
+		return new(slices.MinFunc(ready, func(a, b nodeState) int {
+			since := func(x nodeState) time.Time { return k.view.Progress[x.id].Stable }
+
+			return cmp.Or(k.compareFitness(a, b), cmp.Compare(a.crowding, b.crowding), since(a).Compare(since(b)))
+		}))
 	}
 
 	return &ready[0]

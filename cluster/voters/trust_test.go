@@ -3,6 +3,7 @@ package voters_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/voters"
@@ -82,4 +83,19 @@ func converge(t *testing.T, v *voters.View) {
 	}
 
 	t.Fatal("the voters keep changing")
+}
+
+func TestSecondVoterIsTheSteadiestNode(t *testing.T) {
+	t.Parallel()
+
+	v := rest(t)
+	for i := range v.Servers {
+		v.Servers[i].Voter = i == 0
+	}
+
+	alter(v, 4, func(p *voters.Progress) { p.Stable = p.Stable.Add(-time.Minute) })
+
+	if a := (voters.Config{}).Next(*v); a.Kind != voters.Promote || a.Node != node(4) {
+		t.Errorf("action = %+v, want the promotion of node 4", a)
+	}
 }
