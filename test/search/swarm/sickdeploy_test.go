@@ -205,7 +205,6 @@ func (w *sickWorld) remove(side *[]*machine) {
 		*side = without(*side, group...)
 
 		for group = w.terminate(group); len(group) > 0; group = w.terminate(group) {
-			w.start(group...)
 			w.awaitHealed()
 			w.sleep(5 * time.Second)
 		}
@@ -213,7 +212,7 @@ func (w *sickWorld) remove(side *[]*machine) {
 }
 
 // terminate deletes machines as Kubernetes does: whatever their exit status, and by force after the grace period.
-// It spares and returns those that a crash of all nodes has hit before or during their stop, because that crash destroys no disk.
+// It restarts and returns those that a crash of all nodes has hit before or during their stop, because that crash destroys no disk.
 func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 	w.inspect() // a later node may lack the events so far
 	w.notef("stop and delete %v", group)
@@ -240,6 +239,7 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 				continue
 			case w.drawn.trouble == allCrash && (crashed[m] || errors.Is(m.exit, errKilled)):
 				spared = append(spared, m)
+				w.start(m)
 			default:
 				w.departed[m.name] = time.Now()
 				w.discard(m)
