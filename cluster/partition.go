@@ -28,7 +28,7 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		voters++
 
 		m, member := t.Members[s.ID]
-		if s.ID == w.c.id || !member || w.c.leases.InContact(&m, w.c.leases.now()) || w.c.rejoins(&m) || w.c.rejoinsSlowly(&m) {
+		if s.ID == w.c.id || !member || w.c.leases.InContact(&m, w.c.leases.now()) || w.c.explainsSilence(&m) {
 			heard++
 		}
 	}
@@ -40,6 +40,11 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 	w.c.leases.ResetSilence(w.c.leases.now())
 
 	return true
+}
+
+// explainsSilence reports whether a member has a reason not to renew its lease: it is restarting, or is sick and lets it lapse.
+func (c *Cluster) explainsSilence(m *ownership.Member) bool {
+	return c.rejoins(m) || c.rejoinsSlowly(m) || c.profiles.of(m).Profile.Sick != ""
 }
 
 // hearsMostMembers breaks a tie of the voters. Otherwise a leader of two would hand over to the other if that were the sick one.
