@@ -131,6 +131,10 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	v.markMissing(ctx, &view, timeout, even)
 
 	action = v.config.Next(view)
+	if v.removesTooEarly(&view, action) {
+		action = voters.Action{Kind: voters.Wait, Reason: "a leaving voter misses polls, but still runs"}
+	}
+
 	if _, member := view.Table.Members[action.Node]; !member && !v.c.votes(action.Node) &&
 		v.c.admissions.within(action.Node, fenceCommits*v.c.DiskAllowance()) {
 		action = voters.Action{}

@@ -84,3 +84,34 @@ func (v *votersWork) thresholds(view *voters.View, even bool) (timeout time.Dura
 
 	return timeout
 }
+
+// removesTooEarly reports whether an action would leave too few voters, although the leaving voter still runs and another node that
+// could replace it holds a lease. Only missed polls lead to that, and a new leader cannot know yet that its links fail.
+func (v *votersWork) removesTooEarly(view *voters.View, a voters.Action) bool {
+	asked, leaving := view.Leaving[a.Node]
+	if a.Kind != voters.Remove || !leaving || view.Now.Sub(asked) >= v.config.Patience {
+		return false
+	}
+
+	now, member := v.c.leases.now(), view.Table.Members[a.Node]
+	runs := view.Now.Sub(asked) < slowPollTimeout || v.c.leases.RenewedSince(&member, now-int64(slowPollTimeout))
+
+	var (
+		count          int
+		votes, replace bool
+	)
+
+	for _, s := range view.Servers {
+		m := view.Table.Members[s.ID]
+		_, leaves := view.Leaving[s.ID]
+
+		if s.Voter {
+			count++
+			votes = votes || s.ID == a.Node
+		} else if !leaves && v.c.leases.RenewedSince(&m, now-int64(slowPollTimeout)) {
+			replace = true
+		}
+	}
+
+	return runs && !member.Fenced && votes && replace && count%2 == 1 && count <= view.Wanted
+}
