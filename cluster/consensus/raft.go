@@ -21,10 +21,10 @@ type Raft struct {
 	leaderSignal changeSignal // signals a change of the leader or of this node's state
 	deposed      changeSignal // signals that another node leads, while Raft waits for the disk and cannot end the pending calls
 
-	away      sync.Map // keys are the followers that this leader cannot reach
-	guard     transferGuard
-	transfers atomic.Int32 // pending transfers of leadership
-	newer     atomic.Pointer[termLeader]
+	away  sync.Map // keys are the followers that this leader cannot reach
+	guard transferGuard
+	newer atomic.Pointer[termLeader]
+	ended chan struct{} // closed when Raft has shut down, or has been abandoned
 
 	handover   atomic.Pointer[handover]  // the latest leadership transfer
 	campaigned atomic.Uint64             // the latest term that [Raft.Campaign] tried to end
@@ -79,7 +79,7 @@ func New(cfg Config) (*Raft, error) {
 
 	r := &Raft{
 		cfg: cfg, self: cfg.Store.Identity().Node, fsm: &fsm{machine: cfg.Machine},
-		changing: make(chan struct{}, 1), inbox: make(chan raft.RPC), pulled: make(chan injection),
+		changing: make(chan struct{}, 1), inbox: make(chan raft.RPC), pulled: make(chan injection), ended: make(chan struct{}),
 	}
 	if err := errors.Join(r.loadConfiguration(), r.loadTimeline()); err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)

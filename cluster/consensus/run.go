@@ -73,12 +73,12 @@ func (r *Raft) Run(ctx context.Context) error {
 	helpers.Go(func() { r.tidy(l, h) })
 	helpers.Go(func() { r.yieldWhenSlow(dialCtx, trans) })
 
-	ended, saved := make(chan struct{}), make(chan struct{})
+	saved := make(chan struct{})
 
 	go func() {
 		defer close(saved)
 
-		r.saveTimeline(stored, ended)
+		r.saveTimeline(stored, r.ended)
 	}()
 
 	select {
@@ -90,7 +90,7 @@ func (r *Raft) Run(ctx context.Context) error {
 	hangUp()
 
 	err = shutdown(node, l, trans, r.cfg.Store)
-	close(ended)
+	close(r.ended)
 	r.await(saved, drainLimit) // a stalled disk must not block the stop
 	helpers.Wait()
 	r.setPhase(stopped, nil)

@@ -35,10 +35,6 @@ func (r *Raft) drain(l *link) {
 		l.cut()
 		r.await(quiet, 2*r.cfg.Timing.LeaderLease+drainLimit)
 	}
-
-	if r.transfers.Load() > 0 { // Raft would never answer one that a slow disk has kept in its queue
-		r.await(quiet, stopLimit)
-	}
 }
 
 // await waits for c, for at most d or until the store has failed.

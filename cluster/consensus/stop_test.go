@@ -127,3 +127,30 @@ func TestStopFinishesProposals(t *testing.T) {
 		}
 	})
 }
+
+// Raft's main loop waits for the disk while the transfer is in its queue. It then chooses at random between that and the shutdown.
+func TestStopAnswersAQueuedTransfer(t *testing.T) {
+	for range 10 {
+		synctest.Test(t, func(t *testing.T) { // fails if a goroutine remains
+			s := open(t, t.TempDir())
+			leader, rest := onDisk(t, newNetwork(), s)
+			back := make(chan struct{})
+
+			consensus.SetFault(s, only("appending", func() error { <-back; return nil }))
+
+			go func() { _, _, _ = leader.Propose(t.Context(), []byte("x")) }() // its outcome is unknown
+
+			synctest.Wait()
+
+			go func() { _ = leader.TransferTo(t.Context(), rest[0].ID()) }() // likewise
+
+			synctest.Wait()
+			time.AfterFunc(time.Minute/2, func() { close(back) })
+
+			_ = leader.stop() // it may report the stuck disk
+
+			<-back
+			stopAll(t, rest...)
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,10 +59,7 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 	r.beginHandover(r.Term() + 1)
 
 	_, err := call(ctx, r, func(node *raft.Raft, _ time.Duration) (struct{}, error) {
-		r.transfers.Add(1)
-		defer r.transfers.Add(-1)
-
-		return struct{}{}, transferError(node, node.LeadershipTransferToServer(serverID(id), address(id)).Error())
+		return struct{}{}, transferError(node, r.outcome(node.LeadershipTransferToServer(serverID(id), address(id))))
 	})
 	if err != nil {
 		r.guard.fail(serverID(id))
@@ -85,6 +83,18 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 			return fmt.Errorf("%w: no leader is known yet: %w", segue.ErrOutcomeUnknown, context.Cause(ctx))
 		}
 	}
+}
+
+// outcome waits for a transfer, or for Raft's end. Raft never answers a transfer that is still queued at its shutdown, and leaves
+// the field that would end the wait unset. The future's type is unexported.
+func (r *Raft) outcome(f raft.Future) error {
+	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer {
+		if field := v.Elem().FieldByName("ShutdownCh"); field.CanSet() {
+			field.Set(reflect.ValueOf(r.ended))
+		}
+	}
+
+	return f.Error()
 }
 
 // transferError classifies the result of a leadership transfer. It returns an error if Raft rejected the transfer,
