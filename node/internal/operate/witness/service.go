@@ -85,6 +85,7 @@ func (s *Service) Serve(ctx context.Context, q *Question) (*Testimony, error) {
 	} else if !q.Suspect.Node.IsZero() {
 		h := s.hear(ctx, q.Suspect.Node, Question{}, slowTrip)
 		t.Took, t.Reached = h.trip, h.answered && (h.testimony == nil || (h.testimony.Inc == q.Suspect.Inc && !h.testimony.Lapsing))
+		t.Impatient = h.answered && h.testimony == nil
 	}
 
 	return t, nil

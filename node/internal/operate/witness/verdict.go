@@ -44,6 +44,8 @@ type Testimony struct {
 	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether that incarnation answered.
 	Took    time.Duration `msgpack:"t,omitempty"`
 	Reached bool          `msgpack:"r,omitempty"`
+	// Impatient is set if the suspect runs Segue 0.6.0 or earlier, which soon abandons a broken stream.
+	Impatient bool `msgpack:"m,omitempty"`
 }
 
 // A hearing is the outcome of one question to a witness.
@@ -55,9 +57,9 @@ type hearing struct {
 }
 
 // convicts reports whether a hearing shows that the suspect is at fault: this node reaches the witness quickly, and the witness
-// does not reach the suspect. A witness that is too old to ask counts against the suspect, as any timeout did in its version.
+// does not reach the suspect. If either is too old to ask, that counts against the suspect, as any timeout did in its version.
 func (h hearing) convicts() bool {
-	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached)
+	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached || h.testimony.Impatient)
 }
 
 func (h hearing) timely() bool { return h.answered && h.trip < sickTrip }

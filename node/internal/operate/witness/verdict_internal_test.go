@@ -42,6 +42,7 @@ func TestMirrorIsConvictedOnlyByANearWitness(t *testing.T) {
 		"the witness fails":        {hearing{trip: quick}, false},
 		"a near witness is older":  {hearing{trip: quick, answered: true}, true},
 		"a distant witness is old": {hearing{trip: slow, answered: true}, false},
+		"the mirror is older":      {hearing{trip: quick, answered: true, testimony: &Testimony{Reached: true, Impatient: true}}, true},
 	} {
 		if got := c.hearing.convicts(); got != c.want {
 			t.Errorf("%s: convicts = %t, want %t", name, got, c.want)
