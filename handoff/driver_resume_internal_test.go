@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -286,6 +287,58 @@ func TestConnectionsThatCarryNothingEndAMirrorAtLast(t *testing.T) {
 		}
 
 		c.await("the mirrors end", maxPatience/2, func() bool { return c.synced(nodeB) == 0 })
+	})
+}
+
+// Only the source can reconnect. If it gave up on a target that then commits, the new owner would wait for it as for a late mirror.
+func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
+	var broken atomic.Bool
+
+	in(t, func(x int, cfg *Config) {
+		cfg.Blame = func(context.Context, Peer) error {
+			if x == nodeA && broken.Load() {
+				return errCut
+			}
+
+			return nil
+		}
+	}, func(c *testCluster) {
+		c.version, c.bake, c.mute = resumeVersion, true, ownership.TypeCommit
+		source := c.nodes[nodeA]
+
+		var first atomic.Pointer[net.Conn]
+
+		source.wrap = func(conn net.Conn) net.Conn {
+			if first.CompareAndSwap(nil, &conn); broken.Load() {
+				return &frayed{Conn: conn}
+			}
+
+			return conn
+		}
+
+		procs := addresses(20)
+		k := newClient(c, 1)
+		c.populate(k, procs)
+		c.assign(nodeB)
+		time.Sleep(time.Second)
+
+		c.look(func(*ownership.Table) { source.cut, c.mute = true, 0 })
+		broken.Store(true)
+		(*first.Load()).Close()
+		c.await("the target commits", 5*time.Second, func() bool { return c.owned(nodeB) == testShards })
+		time.Sleep(time.Second)
+
+		broken.Store(false)
+		c.look(func(*ownership.Table) { source.cut = false; source.follow() })
+
+		began := time.Now()
+		c.populate(k, procs)
+
+		if took, mirrored := time.Since(began), c.synced(nodeB); took > time.Second || mirrored != testShards {
+			t.Errorf("the writes took %v, and %d of %d shards have a mirror", took, mirrored, testShards)
+		}
+
+		c.verify([]*client{k}, procs)
 	})
 }
 

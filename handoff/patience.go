@@ -86,7 +86,16 @@ func (e *farEnd) giveUp(ctx context.Context, waited time.Duration, expired error
 	case stake == protocol.NoStake, waited > 2*maxPatience, stake == protocol.OwnersStake && waited > maxPatience:
 		return expired
 	case stake == protocol.OwnersStake:
-		return e.d.cfg.Blame(ctx, e.peer)
+		why := e.d.cfg.Blame(ctx, e.peer)
+		if why == nil {
+			return nil
+		}
+
+		e.each(func(r *Replica, out *Effects) { protocol.Blamed(r, e.session, out) })
+
+		if e.stake() != protocol.FollowersStake {
+			return why
+		}
 	}
 
 	e.each(func(r *Replica, out *Effects) { protocol.Stalled(r, e.session, out) })

@@ -17,6 +17,9 @@ var (
 	ErrLeft   = errors.New("the peer closed the stream")
 )
 
+// streamLost is the reason of an Abort.
+const streamLost = "the stream was lost"
+
 // The outcomes of a session for a shard, in the Detail of [EffectEnded].
 const (
 	OutcomeCommitted = "committed"
@@ -139,7 +142,7 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 
 	r.linked = false
 	r.silent = silence(why)
-	r.Retreat(s, "the stream was lost", false, out)
+	r.Retreat(s, streamLost, false, out)
 	r.claim(out)
 
 	if !MayAdopt(r) {
@@ -209,7 +212,7 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 
 	for _, p := range r.sorted() {
 		if p.mode == Delegated {
-			p.takeBack(!r.linked && !r.silent, out)
+			p.takeBack((!r.linked || r.stalled) && !r.silent, out)
 		}
 
 		if p.paired { // the pairing failed, so replies no longer wait for its target

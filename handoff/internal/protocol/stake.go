@@ -21,11 +21,16 @@ const (
 func StakeIn(r *Replica, id segue.SessionID) Stake {
 	v, s := &r.view, &r.session
 
-	open := s.ID == id && (r.unlogged() || (v.Session.ID == id && r.role != Aborting))
+	logged := s.ID == id && v.Session.ID == id
+	open := (s.ID == id && r.unlogged()) || (logged && r.role != Aborting)
 	mirrors := v.MirrorSession == id && !r.mirror.lost
 
 	switch {
-	case v.OwnerFenced, !mirrors && (!open || (!s.Pair && !s.Bake && v.MirrorSession == 0)):
+	case v.OwnerFenced:
+		return NoStake
+	case logged && r.role == Aborting && s.Bake && !s.Pair: // the target's Commit may precede the Abort, and make this node the mirror
+		return FollowersStake
+	case !mirrors && (!open || (!s.Pair && !s.Bake && v.MirrorSession == 0)):
 		return NoStake
 	case r.owner():
 		return OwnersStake
@@ -48,6 +53,14 @@ func Stalled(r *Replica, id segue.SessionID, out *Effects) {
 	if id == r.session.ID && r.linked && !r.stalled {
 		r.stalled = true
 		r.claim(out)
+	}
+}
+
+// Blamed reports that the peer is at fault for a broken stream. A source proposes to abort its move. The stream must still resume
+// if the target becomes the owner, because only the source can reconnect.
+func Blamed(r *Replica, id segue.SessionID, out *Effects) {
+	if !r.session.Pair {
+		r.Retreat(id, streamLost, false, out)
 	}
 }
 
