@@ -9,7 +9,6 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
-	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -107,7 +106,7 @@ func (n *Node) withCallbacks(c cluster.Config) cluster.Config {
 	}
 	c.Profile = func() ownership.Profile { return n.operate.Profile() }
 	c.Blame = func(ctx context.Context, node segue.NodeID, inc segue.Incarnation) error {
-		return n.operate.Plane.Witness.Blame(ctx, handoff.Peer{Node: node, Inc: inc})
+		return n.operate.Plane.Witness.BlameMember(ctx, node, inc)
 	}
 	c.OnFatal = n.fatal
 	c.Introduced = func(id segue.NodeID, entries map[string][]byte) {

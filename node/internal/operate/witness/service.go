@@ -32,6 +32,7 @@ var (
 	errSuspended = errors.New("it has lost its lease")
 	errUnheard   = errors.New("no third node can tell which side is at fault")
 	errConvicted = errors.New("another node does not reach it either")
+	errImpatient = errors.New("it runs Segue 0.6.0 or earlier, which does not keep reconnecting")
 )
 
 // A Question asks a witness how it reaches a suspect, or with a zero Suspect only for an answer. It is part of the wire format.
@@ -101,7 +102,16 @@ func (s *Service) probeDisk(ctx context.Context) bool {
 	return err == nil && took*contrast <= sickLag
 }
 
-// Blame implements [handoff.Config].Blame and [cluster.Config].Blame.
+// BlameMember implements [cluster.Config].Blame.
+func (s *Service) BlameMember(ctx context.Context, node segue.NodeID, inc segue.Incarnation) error {
+	if err := s.Blame(ctx, handoff.Peer{Node: node, Inc: inc}); !errors.Is(err, errImpatient) {
+		return err
+	}
+
+	return nil
+}
+
+// Blame implements [handoff.Config].Blame.
 func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 	s.suspected.Store(true)
 
@@ -122,8 +132,11 @@ func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 		return s.hear(ctx, w.Node, Question{Suspect: mirror}, 2*slowTrip), nil
 	})
 
-	if slices.ContainsFunc(hearings, hearing.convicts) {
+	switch {
+	case slices.ContainsFunc(hearings, hearing.convicts):
 		return errConvicted
+	case slices.ContainsFunc(hearings, hearing.dooms):
+		return errImpatient
 	}
 
 	return nil

@@ -57,9 +57,14 @@ type hearing struct {
 }
 
 // convicts reports whether a hearing shows that the suspect is at fault: this node reaches the witness quickly, and the witness
-// does not reach the suspect. If either is too old to ask, that counts against the suspect, as any timeout did in its version.
+// does not reach the suspect. A witness that is too old to ask counts against the suspect, as any timeout did in its version.
 func (h hearing) convicts() bool {
-	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached || h.testimony.Impatient)
+	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached)
+}
+
+// dooms reports whether a hearing shows that a stream to the suspect will not resume, although this node seems sound.
+func (h hearing) dooms() bool {
+	return h.trip < slowTrip && h.testimony != nil && h.testimony.Impatient
 }
 
 func (h hearing) timely() bool { return h.answered && h.trip < sickTrip }

@@ -42,10 +42,22 @@ func TestMirrorIsConvictedOnlyByANearWitness(t *testing.T) {
 		"the witness fails":        {hearing{trip: quick}, false},
 		"a near witness is older":  {hearing{trip: quick, answered: true}, true},
 		"a distant witness is old": {hearing{trip: slow, answered: true}, false},
-		"the mirror is older":      {hearing{trip: quick, answered: true, testimony: &Testimony{Reached: true, Impatient: true}}, true},
 	} {
 		if got := c.hearing.convicts(); got != c.want {
 			t.Errorf("%s: convicts = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestOlderMirrorIsDroppedButNotConvicted(t *testing.T) {
+	t.Parallel()
+
+	for trip, want := range map[time.Duration]bool{quick: true, slow: false} {
+		h := heard(trip, quick, Condition{})
+		h.testimony.Impatient = true
+
+		if h.dooms() != want || h.convicts() {
+			t.Errorf("round trip of %v: dooms = %t, convicts = %t; want %t, false", trip, h.dooms(), h.convicts(), want)
 		}
 	}
 }
