@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -303,13 +304,16 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 			return nil
 		}
 	}, func(c *testCluster) {
-		c.version, c.bake, c.mute = resumeVersion, true, ownership.TypeCommit
+		c.version = resumeVersion
+		c.bake, c.mute = true, ownership.TypeCommit
 		source := c.nodes[nodeA]
 
 		var first atomic.Pointer[net.Conn]
 
 		source.wrap = func(conn net.Conn) net.Conn {
-			if first.CompareAndSwap(nil, &conn); broken.Load() {
+			first.CompareAndSwap(nil, &conn)
+
+			if broken.Load() {
 				return &frayed{Conn: conn}
 			}
 
@@ -325,11 +329,24 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 		c.look(func(*ownership.Table) { source.cut, c.mute = true, 0 })
 		broken.Store(true)
 		(*first.Load()).Close()
+
+		answered := make(chan bool, 1)
+
+		go func() { // the source forwards this into the broken stream
+			r := Request{Client: ClientID{ClientLane, 2}, N: 1, Base: 1, Body: Body{Bytes: make([]byte, 8)}}
+			_, ok := source.ask(segue.Address{Kind: procs[0].Kind, Key: "new"}, &r, 3*time.Second)
+			answered <- ok
+		}()
+
 		c.await("the target commits", 5*time.Second, func() bool { return c.owned(nodeB) == testShards })
 		time.Sleep(time.Second)
+		c.look(func(*ownership.Table) { source.cut = false; source.follow() })
+
+		if !<-answered {
+			t.Error("a forwarded request still waits for the broken stream after the commit")
+		}
 
 		broken.Store(false)
-		c.look(func(*ownership.Table) { source.cut = false; source.follow() })
 
 		began := time.Now()
 		c.populate(k, procs)

@@ -96,6 +96,8 @@ func (e *farEnd) giveUp(ctx context.Context, waited time.Duration, expired error
 		if e.stake() != protocol.FollowersStake {
 			return why
 		}
+
+		e.d.cfg.Logger.WarnContext(ctx, "target is unreachable; aborting the move", "session", e.session, "to", e.peer.Node, "why", why)
 	}
 
 	e.each(func(r *Replica, out *Effects) { protocol.Stalled(r, e.session, out) })

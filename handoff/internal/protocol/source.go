@@ -283,10 +283,10 @@ func (r *Replica) committed(out *Effects) {
 	}
 
 	switch {
+	case bake && (!r.linked || r.stalled):
+		r.dismiss(out)
 	case r.linked:
 		r.finishForwarding(out)
-	case bake:
-		r.dismiss(out)
 	default:
 		r.stopForwarding(out)
 	}
@@ -329,7 +329,7 @@ func (r *Replica) Soaked(s segue.SessionID, out *Effects) {
 
 // forward passes a request to the target.
 func (r *Replica) forward(p *process, c *call, out *Effects) {
-	if (r.role == Forwarding || r.role == Mirroring) && (!r.linked || r.closed) {
+	if (r.role == Forwarding || r.role == Mirroring) && (!r.linked || r.closed || r.stalled) {
 		r.redirect(c, out)
 		r.collect(p)
 

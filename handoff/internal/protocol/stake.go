@@ -59,7 +59,8 @@ func Stalled(r *Replica, id segue.SessionID, out *Effects) {
 // Blamed reports that the peer is at fault for a broken stream. A source proposes to abort its move. The stream must still resume
 // if the target becomes the owner, because only the source can reconnect.
 func Blamed(r *Replica, id segue.SessionID, out *Effects) {
-	if !r.session.Pair {
+	if id == r.session.ID && r.role.source() && !r.session.Pair {
+		r.stalled = true
 		r.Retreat(id, streamLost, false, out)
 	}
 }
