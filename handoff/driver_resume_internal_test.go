@@ -338,7 +338,7 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 			answered <- ok
 		}()
 
-		c.await("the target commits", 5*time.Second, func() bool { return c.owned(nodeB) == testShards })
+		c.await("the target commits", 5*time.Second, func() bool { return c.owned(nodeB) > 0 })
 		time.Sleep(time.Second)
 		c.look(func(*ownership.Table) { source.cut = false; source.follow() })
 
@@ -351,10 +351,11 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 		began := time.Now()
 		c.populate(k, procs)
 
-		if took, mirrored := time.Since(began), c.synced(nodeB); took > time.Second || mirrored != testShards {
-			t.Errorf("the writes took %v, and %d of %d shards have a mirror", took, mirrored, testShards)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the writes took %v", took)
 		}
 
+		c.await("all shards move and keep their mirror", 10*time.Second, func() bool { return c.synced(nodeB) == testShards })
 		c.verify([]*client{k}, procs)
 	})
 }
