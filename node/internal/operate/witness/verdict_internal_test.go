@@ -52,8 +52,8 @@ func TestMirrorIsConvictedOnlyByANearWitness(t *testing.T) {
 func TestOlderMirrorIsDroppedButNotConvicted(t *testing.T) {
 	t.Parallel()
 
-	for trip, want := range map[time.Duration]bool{quick: true, slow: false} {
-		h := heard(trip, quick, Condition{})
+	for _, trip := range []time.Duration{quick, slow} {
+		h, want := heard(trip, quick, Condition{}), trip == quick
 		h.testimony.Impatient = true
 
 		if h.dooms() != want || h.convicts() {
