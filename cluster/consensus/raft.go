@@ -21,7 +21,7 @@ type Raft struct {
 	leaderSignal changeSignal // signals a change of the leader or of this node's state
 	deposed      changeSignal // signals that another node leads, while Raft waits for the disk and cannot end the pending calls
 
-	away  sync.Map // keys are the followers that this leader cannot reach
+	away  sync.Map // the [absence] of each follower that this leader cannot reach
 	guard transferGuard
 	newer atomic.Pointer[termLeader]
 	ended chan struct{} // closed when Raft has shut down, or has been abandoned

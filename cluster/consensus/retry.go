@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"io"
 	"sync"
 	"time"
@@ -10,6 +11,14 @@ import (
 
 // redialInterval is the interval between attempts to connect to an unreachable follower.
 const redialInterval = 200 * time.Millisecond
+
+var errStranded = errors.New("most voters accept no connection from this node")
+
+// An absence says since when the leader of a term has tried to connect to a follower.
+type absence struct {
+	term  uint64
+	since time.Time
+}
 
 // A retryTransport withholds a send error from Raft until the follower is reachable again, so that an outage of
 // any length counts as at most one failure. After repeated failures Raft backs off without noticing a follower's
@@ -21,12 +30,14 @@ type retryTransport struct {
 	link       *link
 	notifier   *commitNotifier
 	campaigner *campaigner
-	away       *sync.Map // set of the followers that are currently unreachable
+	away       *sync.Map // see [Raft].away
 	guard      *transferGuard
 	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
-	depose func(raft.RPC) bool // see [Raft.depose]
-	inbox  <-chan raft.RPC
+	// stranded reports whether this node has been unable to reach a quorum in a term.
+	stranded func(term uint64) bool
+	depose   func(raft.RPC) bool // see [Raft.depose]
+	inbox    <-chan raft.RPC
 }
 
 // Consumer is called by raft.
@@ -69,6 +80,8 @@ func (p *retryTransport) AppendEntries(
 	if !heartbeat(args) {
 		p.guard.begin(id)
 		defer p.guard.end(id)
+	} else if p.stranded(args.Term) {
+		return errStranded
 	}
 
 	for first := true; ; first = false {
@@ -109,7 +122,7 @@ func (p *retryTransport) InstallSnapshot(
 // await waits until a follower is reachable and returns the number of connection attempts. It returns 0 if this
 // node stops or no longer replicates to the follower.
 func (p *retryTransport) await(id raft.ServerID, to raft.ServerAddress, term uint64) (dials int) {
-	p.away.Store(id, true)
+	p.away.Store(id, absence{term, time.Now()})
 	defer p.away.Delete(id)
 
 	timer := time.NewTimer(0)
@@ -155,4 +168,26 @@ func (r *Raft) wanted(term uint64, to raft.ServerID) bool {
 	}
 
 	return false
+}
+
+// stranded reports whether this node has failed for [ioTimeout] to connect to so many voters that it can commit nothing. Its
+// heartbeats may still pass on old connections, and would keep the others from electing a leader that can.
+func (r *Raft) stranded(term uint64) bool {
+	servers, _ := r.fsm.configuration()
+	voters, away := 0, 0
+
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+
+		voters++
+
+		found, _ := r.away.Load(s.ID)
+		if a, ok := found.(absence); ok && a.term == term && time.Since(a.since) >= ioTimeout {
+			away++
+		}
+	}
+
+	return away > 0 && 2*away >= voters
 }

@@ -1,9 +1,16 @@
 package consensus_test
 
 import (
+	"context"
+	"net"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/consensus"
 )
 
 // However long a follower was cut off, it gets the log at once when it is back,
@@ -31,6 +38,61 @@ func TestFollowerIsBack(t *testing.T) {
 			if took := time.Since(healed); took > soon {
 				t.Errorf("after %v away the follower gets the log %v later, want at most %v", away, took, soon)
 			}
+		}
+
+		stopAll(t, peers...)
+	})
+}
+
+// narrow is a slow connection that carries only short messages while its flag is set.
+type narrow struct {
+	net.Conn
+
+	set *atomic.Bool
+}
+
+func (c narrow) Write(b []byte) (int, error) {
+	if c.set.Load() && len(b) > 1000 {
+		return 0, syscall.ETIMEDOUT
+	}
+
+	time.Sleep(100 * time.Millisecond) // heartbeats and entries overlap, so each gets a connection
+
+	return c.Conn.Write(b)
+}
+
+// Heartbeats can pass on an old connection while the leader fails to open one for its entries.
+func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faults := map[segue.NodeID]*atomic.Bool{}
+		peers := form(t, newNetwork(), 3, func(c *consensus.Config) {
+			fault, dial := new(atomic.Bool), c.Dial
+			faults[c.Store.Identity().Node] = fault
+
+			c.Dial = func(ctx context.Context, to segue.NodeID) (net.Conn, error) {
+				if fault.Load() {
+					return nil, syscall.ETIMEDOUT
+				}
+
+				conn, err := dial(ctx, to)
+
+				return narrow{conn, fault}, err
+			}
+		})
+		leader := leaderOf(t, peers...)
+		propose(t, leader, 0, 10)
+		faults[leader.ID()].Store(true)
+
+		if _, _, err := leader.Propose(t.Context(), make([]byte, 2000)); err == nil {
+			t.Error("an entry that no follower got was committed")
+		}
+
+		time.Sleep(5 * time.Second)
+
+		if next := leaderOf(t, peers...); next == leader {
+			t.Error("the node still leads")
+		} else {
+			propose(t, next, 10, 1)
 		}
 
 		stopAll(t, peers...)
