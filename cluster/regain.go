@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
@@ -71,17 +72,23 @@ func (c *Cluster) regain(ctx context.Context) error {
 }
 
 // restarting reports whether a join or restart is unfinished: this node has a log or has asked to join but has not
-// joined, or the table still lists shards under one of its former incarnations. If a new node has not asked to
-// join yet, restarting prevents that request for good and returns false.
+// joined, or the table still lists shards under one of its former incarnations. A former mirror also waits while the owner's
+// node runs, because its own copy may prove the better one. If a new node has not asked to join yet,
+// restarting prevents that request for good and returns false.
 func (c *Cluster) restarting() (restarting bool) {
 	inc := c.Inc()
 	if inc == 0 {
 		return c.raft.HasState() || !c.joiner.request.withdraw()
 	}
 
+	running := map[segue.NodeID]bool{}
+	for _, g := range c.gossip.Members() {
+		running[g.Node] = running[g.Node] || g.Status.Live()
+	}
+
 	c.machine.View(func(t *ownership.Table) {
-		for _, s := range t.All() {
-			restarting = restarting || (s.Owner == c.id && s.OwnerInc != inc)
+		for id, s := range t.All() {
+			restarting = restarting || (s.Owner == c.id && s.OwnerInc != inc) || (t.FormerMirrorOf(id) == c.id && running[s.Owner])
 		}
 	})
 

@@ -26,7 +26,9 @@ import (
 var control = flag.String("control", "", `replace the faults of TestSickMachine: "none", or "death" for a clean death`)
 
 // sickSeeds run without -seed.
-var sickSeeds = []uint64{11296, 11383, 11394, 20110, 20193, 20542, 20543, 21233, 21636, 21734, 22384, 23262, 23403, 25098, 31082, 36350}
+var sickSeeds = []uint64{
+	11296, 11383, 11394, 20110, 20193, 20542, 20543, 21233, 21636, 21734, 22384, 23262, 23403, 25098, 31082, 36350, 39197,
+}
 
 // A trouble is the class of a seed's faults.
 type trouble string
