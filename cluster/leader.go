@@ -157,11 +157,12 @@ func (c *Cluster) whileLeading(ctx context.Context) {
 
 // work is the state that a leader keeps between its passes over the table.
 type work struct {
-	c      *Cluster
-	hosted time.Time                  // since when this leader has seen a possible first owner
-	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
-	forgot time.Time                  // the last check for dead members to remove
-	handed time.Time                  // the last attempt to transfer leadership
+	c        *Cluster
+	hosted   time.Time                  // since when this leader has seen a possible first owner
+	fenced   map[segue.NodeID]time.Time // when this leader first saw each node fenced
+	forgot   time.Time                  // the last check for dead members to remove
+	handed   time.Time                  // the last attempt to transfer leadership
+	unhanded int                        // consecutive attempts of a sick leader that failed
 
 	inquiries  *inquiries
 	declaredAt uint64 // the table's index when the failover times were last read

@@ -13,6 +13,9 @@ import (
 // handOverEvery is the interval between a partially partitioned leader's attempts to transfer leadership.
 const handOverEvery = time.Second
 
+// handOverTries is the number of failed transfers after which a sick leader steps down without a successor.
+const handOverTries = 3
+
 // partlyPartitioned reports whether this leader receives lease renewals from at most half of the voters. Since it
 // still has a Raft majority, the silent voters cannot all be dead: their requests fail to reach it. It must
 // therefore not treat silence as death.
@@ -97,11 +100,23 @@ func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	}
 
 	w.handed = time.Now()
-	c.handOver(ctx, heirs)
+
+	if c.handOver(ctx, heirs) || partitioned || 2*len(heirs) <= len(voterIDs(c.raft)) {
+		w.unhanded = 0
+
+		return
+	}
+
+	// Over slow links, no voter catches up within the time of a transfer. The healthy ones are a majority, and can elect without it.
+	w.unhanded++
+	if w.unhanded == handOverTries {
+		c.cfg.Logger.WarnContext(ctx, "this node is sick and cannot transfer leadership; stepping down")
+		c.raft.Resign()
+	}
 }
 
-// handOver transfers leadership to the first of some voters that takes it.
-func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) {
+// handOver transfers leadership to the first of some voters that takes it, and reports whether one did.
+func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) bool {
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
 
@@ -110,9 +125,11 @@ func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) {
 	for _, id := range heirs {
 		err = c.raft.TransferTo(ctx, id)
 		if err == nil {
-			return
+			return true
 		}
 	}
 
 	c.cfg.Logger.WarnContext(ctx, "failed to transfer leadership to another voter", "err", err)
+
+	return false
 }

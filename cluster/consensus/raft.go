@@ -28,6 +28,7 @@ type Raft struct {
 
 	handover   atomic.Pointer[handover]  // the latest leadership transfer
 	campaigned atomic.Uint64             // the latest term that [Raft.Campaign] tried to end
+	resigned   atomic.Uint64             // the latest term of [Raft.Resign]
 	shielded   atomic.Pointer[time.Time] // see [Raft.shieldElection]
 	retiming   sync.Mutex                // serializes changes of Raft's timeouts
 

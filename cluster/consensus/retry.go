@@ -12,7 +12,7 @@ import (
 // redialInterval is the interval between attempts to connect to an unreachable follower.
 const redialInterval = 200 * time.Millisecond
 
-var errStranded = errors.New("most voters accept no connection from this node")
+var errResigns = errors.New("this node is giving up its leadership")
 
 // An absence says since when the leader of a term has tried to connect to a follower.
 type absence struct {
@@ -33,11 +33,10 @@ type retryTransport struct {
 	away       *sync.Map // see [Raft].away
 	guard      *transferGuard
 	// wanted reports whether this node still replicates to a follower in a term.
-	wanted func(term uint64, to raft.ServerID) bool
-	// stranded reports whether this node has been unable to reach a quorum in a term.
-	stranded func(term uint64) bool
-	depose   func(raft.RPC) bool // see [Raft.depose]
-	inbox    <-chan raft.RPC
+	wanted  func(term uint64, to raft.ServerID) bool
+	resigns func(term uint64) bool // see [Raft.resigns]
+	depose  func(raft.RPC) bool    // see [Raft.depose]
+	inbox   <-chan raft.RPC
 }
 
 // Consumer is called by raft.
@@ -77,11 +76,13 @@ func timedOut(sent time.Time, err error) bool { return err != nil && time.Since(
 func (p *retryTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	if p.resigns(args.Term) {
+		return errResigns
+	}
+
 	if !heartbeat(args) {
 		p.guard.begin(id)
 		defer p.guard.end(id)
-	} else if p.stranded(args.Term) {
-		return errStranded
 	}
 
 	for first := true; ; first = false {
@@ -169,6 +170,17 @@ func (r *Raft) wanted(term uint64, to raft.ServerID) bool {
 
 	return false
 }
+
+// Resign makes this leader fall silent for the rest of its term, so that the other voters elect a new one. That takes longer than
+// [Raft.TransferTo], but needs no working link.
+func (r *Raft) Resign() {
+	if term := r.Term(); r.IsLeader() {
+		r.resigned.Store(term)
+	}
+}
+
+// resigns reports whether the leader of a term must send nothing more.
+func (r *Raft) resigns(term uint64) bool { return r.resigned.Load() == term || r.stranded(term) }
 
 // stranded reports whether this node has failed for [ioTimeout] to connect to so many voters that it can commit nothing. Its
 // heartbeats may still pass on old connections, and would keep the others from electing a leader that can.

@@ -98,3 +98,22 @@ func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 		stopAll(t, peers...)
 	})
 }
+
+func TestResignedLeaderIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		peers := form(t, newNetwork(), 3)
+		leader := leaderOf(t, peers...)
+		term := leader.Term()
+
+		leader.Resign()
+		time.Sleep(5 * time.Second)
+
+		next := leaderOf(t, peers...)
+		if next.Term() <= term {
+			t.Errorf("the term is still %d", term)
+		}
+
+		propose(t, next, 0, 1)
+		stopAll(t, peers...)
+	})
+}
