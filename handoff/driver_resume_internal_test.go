@@ -324,7 +324,7 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 		k := newClient(c, 1)
 		c.populate(k, procs)
 		c.assign(nodeB)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated: the processes arrive, and the commit stays undecided
 
 		c.look(func(*ownership.Table) { source.cut, c.mute = true, 0 })
 		broken.Store(true)
@@ -339,7 +339,7 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 		}()
 
 		c.await("the target commits", 5*time.Second, func() bool { return c.owned(nodeB) > 0 })
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated: the source blames the target before it learns of the commit
 		c.look(func(*ownership.Table) { source.cut = false; source.follow() })
 
 		if !<-answered {

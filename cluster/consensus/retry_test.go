@@ -87,7 +87,7 @@ func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 			t.Error("an entry that no follower got was committed")
 		}
 
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // simulated: the failed dials, the leader's lease and an election
 
 		if next := leaderOf(t, peers...); next == leader {
 			t.Error("the node still leads")
@@ -106,7 +106,7 @@ func TestResignedLeaderIsReplaced(t *testing.T) {
 		term := leader.Term()
 
 		leader.Resign()
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // simulated: the leader's lease and an election
 
 		next := leaderOf(t, peers...)
 		if next.Term() <= term {
