@@ -72,3 +72,10 @@ const ExtShelf = record.ExtShelf
 
 // RequestIDsOf is like [Driver.RequestIDs] for the reply table of a record.
 func RequestIDsOf(t Table, now int64) []Entry { return (*record.ReplyCache)(&t).RequestIDs(now) }
+
+// ForgetReplies drops the content of cached replies, and keeps their request IDs.
+func ForgetReplies(entries []Entry) {
+	for i := range entries {
+		record.ForgetReply(&entries[i])
+	}
+}

@@ -262,11 +262,20 @@ func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
 			return
 		}
 
-		digest := StampOf(&e.Reply)
 		u.bytes -= int32(e.size())
-		e.Reply = Reply{Code: cmp.Or(e.Reply.Code, segue.ErrTooLarge.Code())}
-		Stamp(&e.Reply, digest)
+		ForgetReply(e)
 	}
+}
+
+// ForgetReply drops the content of a cached reply. A retry of the request then fails instead of running again.
+func ForgetReply(e *Entry) {
+	if e.size() == 0 || e.Client == idLogClient() {
+		return
+	}
+
+	digest := StampOf(&e.Reply)
+	e.Reply = Reply{Code: cmp.Or(e.Reply.Code, segue.ErrTooLarge.Code())}
+	Stamp(&e.Reply, digest)
 }
 
 // makeRoom expires entries for a new client. It returns the entry to evict, or -1.

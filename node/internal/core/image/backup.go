@@ -42,7 +42,12 @@ func (x *Codec) ForBackup(addr segue.Address, saved Image, from Provenance) (bac
 		return p, err
 	}
 
-	sealed, err := r.SealLarge(handoff.RequestIDsOf(table, x.Now()), x.Now())
+	ids := handoff.RequestIDsOf(table, x.Now())
+	if p.Condition == backupfile.Ended {
+		handoff.ForgetReplies(ids)
+	}
+
+	sealed, err := r.SealLarge(ids, x.Now())
 	p.Record = sealed.Bytes
 
 	return p, err

@@ -100,6 +100,9 @@ func (o *Service) save(p host.Process) (BackupReply, error) {
 	}
 
 	ids := o.Driver().RequestIDs(p.Shard(), p.Addr)
+	if p.Is(image.Ended | image.Lost) { // replies may quote the state that was deleted
+		handoff.ForgetReplies(ids)
+	}
 
 	saved, err := p.Encode(image.Opaque(), image.Envelope{Ver: p.Effect.Ver, Table: ids, Trim: true})
 	if err != nil {
