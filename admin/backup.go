@@ -106,8 +106,8 @@ func (c *checkedWriter) Write(b []byte) (n int, err error) {
 }
 
 // BackupToFile is [Client.Backup] into a file with mode 0600. The file appears, or replaces an existing one, only
-// when the backup is complete and synced to disk. A backup with losses never replaces a file, because that file
-// may be an older backup with the only copy of the lost processes.
+// when the backup is complete and synced to disk. It never replaces a backup that may be the only copy of some state: that of
+// another cluster, or any file while the cluster has lost more than its last async writes.
 func (c *Client) BackupToFile(ctx context.Context, path string, progress func(Backup)) (Backup, error) {
 	return c.downloadToFile(ctx, nil, path, progress)
 }
@@ -130,9 +130,8 @@ func (c *Client) downloadToFile(ctx context.Context, retained *CopyRequest, path
 		return b, err
 	}
 
-	if _, err := os.Lstat(path); err == nil && len(b.Losses) > 0 {
-		return b, fmt.Errorf(`%s may hold processes that the cluster has lost, and was kept; choose another name, `+
-			`or restore them and run "segue losses accept": %w`, path, segue.ErrRefused)
+	if err := mayReplace(path, tmp.Name(), b.Processes); err != nil {
+		return b, err
 	}
 
 	if err := publish(tmp, path); err != nil {
@@ -140,6 +139,42 @@ func (c *Client) downloadToFile(ctx context.Context, retained *CopyRequest, path
 	}
 
 	return b, nil
+}
+
+// mayReplace returns an error if the file at path may hold state that the downloaded backup lacks.
+func mayReplace(path, downloaded string, processes uint64) error {
+	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+
+	next, err := backupfile.ReadHeader(downloaded)
+	if err != nil {
+		return fmt.Errorf("failed to write the backup: %w", err)
+	}
+
+	if next.Lossy() {
+		return fmt.Errorf(`%s may hold processes that the cluster has lost, and was kept; choose another name, `+
+			`or restore them and run "segue losses accept": %w`, path, segue.ErrRefused)
+	}
+
+	former, err := backupfile.ReadHeader(path)
+	if errors.Is(err, ErrBackupDamaged) || errors.Is(err, os.ErrNotExist) { // it is no backup, or a dangling link
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("%s was kept, because it may be the backup of another cluster: %w", path, err)
+	}
+
+	foreign := former.ClusterID != next.ClusterID
+	if former.ClusterID == "" || next.ClusterID == "" { // an empty cluster is taken to have formed since
+		foreign = former.Cluster != next.Cluster || (processes == 0 && former.Expected > 0)
+	}
+
+	if foreign {
+		return fmt.Errorf("%s is the backup of another cluster, or of this one before it formed again, and was kept; "+
+			"restore it, move it away or choose another name: %w", path, segue.ErrRefused)
+	}
+
+	return nil
 }
 
 func publish(tmp *os.File, path string) error {

@@ -9,6 +9,7 @@ package backupfile
 import (
 	"errors"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -63,6 +64,13 @@ type Header struct {
 	Losses []Loss `json:"losses,omitempty"`
 	// Retained is set if the file is a copy that a node has kept of some shards.
 	Retained Retained `json:"retained,omitzero"`
+	// ClusterID is empty in a retained copy, and in the files of Segue 0.6.0.
+	ClusterID string `json:"cluster_id,omitempty"`
+}
+
+// Lossy reports whether the cluster had lost more than its last async writes.
+func (h *Header) Lossy() bool {
+	return slices.ContainsFunc(h.Losses, func(l Loss) bool { return !l.onlyAsync() })
 }
 
 // Retained holds the facts that a node needs to decide when a retained copy may be deleted.
@@ -92,6 +100,11 @@ type Loss struct {
 	Shard     segue.ShardID `json:"shard"`
 	Count     uint64        `json:"count"`
 	Processes []string      `json:"processes,omitempty"` // the known addresses; may be incomplete
+}
+
+// onlyAsync reports whether the loss is no more than the last async writes before a crash.
+func (l *Loss) onlyAsync() bool {
+	return len(l.Processes) > 0 && l.Count <= uint64(len(l.Processes)) && !slices.ContainsFunc(l.Processes, coverage.BeyondAsync)
 }
 
 // A Condition is the state in which a process was saved. The values are part of the format.

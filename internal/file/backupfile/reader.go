@@ -11,6 +11,7 @@ import (
 	"hash"
 	"io"
 	"iter"
+	"os"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -29,6 +30,22 @@ type Reader struct {
 
 // NewReader reads the header of a backup.
 func NewReader(in io.Reader) (*Reader, error) { return NewReaderWithin(in, nil) }
+
+// ReadHeader reads only the header of a file.
+func ReadHeader(path string) (Header, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Header{}, err
+	}
+	defer f.Close()
+
+	r, err := NewReader(f)
+	if err != nil {
+		return Header{}, err
+	}
+
+	return r.Header, nil
+}
 
 // NewReaderWithin is like [NewReader], but reserves memory for each frame before reading it, and fails if the
 // claim is refused.

@@ -23,7 +23,8 @@ func newBackup(a *app) *cobra.Command {
 		Short: "Save all processes to a file while they keep serving",
 		Long: "Save all processes with their timers, messages and request IDs. The file is not encrypted. It has\n" +
 			"mode 0600 and appears only when it is complete. With - as FILE, the backup goes to stdout.\n\n" +
-			"If the cluster has unaccepted losses, the backup records what it lacks and replaces no existing file.",
+			"If the cluster has unaccepted losses, the backup records what it lacks. It then replaces no existing\n" +
+			"file, unless only the last async writes may be lost. It never replaces the backup of another cluster.",
 		Example: "  segue backup monday.segue\n  segue backup --verify monday.segue\n  segue backup - | gzip > monday.segue.gz",
 		GroupID: groupChange,
 		Args:    cobra.ExactArgs(1),

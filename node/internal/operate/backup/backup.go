@@ -112,7 +112,7 @@ func (s *Service) header(ctx context.Context) backupfile.Header {
 	h := backupfile.Header{ID: rand.Text(), Expected: s.Expected(ctx), Started: time.Now().UTC()}
 
 	s.Cluster.Table(func(t *ownership.Table) {
-		h.Cluster = t.Cluster
+		h.Cluster, h.ClusterID = t.Cluster, segue.NodeID(t.ID).String()
 
 		for _, shard := range t.All() {
 			if release := t.Members[shard.Owner].Release; release != "" && !slices.Contains(h.Releases, release) {
