@@ -38,7 +38,8 @@ func populate(t *testing.T, n *seguetest.Node) {
 	call(t, n, "account/ended", end{})
 }
 
-func checkPopulation(t *testing.T, c *seguetest.Cluster, n *seguetest.Node) {
+// checkPopulation expects the reply of the ended process only from the golden backup. Current ones omit it.
+func checkPopulation(t *testing.T, c *seguetest.Cluster, n *seguetest.Node, golden bool) {
 	t.Helper()
 
 	if got, want := call(t, n, "account/sections", get{}), (view{Items: 3, Contents: 3000, Opened: opened}); got != want {
@@ -46,7 +47,10 @@ func checkPopulation(t *testing.T, c *seguetest.Cluster, n *seguetest.Node) {
 	}
 
 	for _, address := range []string{"account/paid", "account/ended"} {
-		if v, err := node.CallOnce[view](t.Context(), n.Node, "payment", address, deposit{5}); err != nil || v.Cents != 5 {
+		v, err := node.CallOnce[view](t.Context(), n.Node, "payment", address, deposit{5})
+		if address == "account/ended" && !golden {
+			wantError(t, err, segue.ErrTooLarge, "the request already ran")
+		} else if err != nil || v.Cents != 5 {
 			t.Errorf("retry at %s = %d, %v; want the cached 5", address, v.Cents, err)
 		}
 	}
@@ -87,7 +91,7 @@ func TestGoldenBackup(t *testing.T) {
 		c := seguetest.New(t)
 		n := c.Start(v2())
 		mustRestore(t, n, file)
-		checkPopulation(t, c, n)
+		checkPopulation(t, c, n, true)
 	})
 }
 
@@ -120,7 +124,7 @@ func TestRestoreIntoNewerReleaseWithOtherShards(t *testing.T) {
 			t.Errorf("large = %+v, want %+v", got, large)
 		}
 
-		checkPopulation(t, c, n)
+		checkPopulation(t, c, n, false)
 	})
 }
 

@@ -50,7 +50,7 @@ func TestRestoreIsDurableWhenItReturns(t *testing.T) {
 					t.Errorf("large = %+v, want %+v", got, large)
 				}
 
-				checkPopulation(t, c, n)
+				checkPopulation(t, c, n, false)
 			})
 		})
 	}

@@ -65,7 +65,10 @@ func TestBackupReplacesItsFileAfterACrashWithAsync(t *testing.T) {
 		c.Advance(5 * time.Second)
 		c.Kill(n)
 
-		b, err := c.Start(cfg).Admin().BackupToFile(t.Context(), path, nil)
+		n = c.Start(cfg)
+		c.Advance(5 * time.Second)
+
+		b, err := n.Admin().BackupToFile(t.Context(), path, nil)
 		if err != nil || b.Processes != 1 || len(b.Losses) == 0 {
 			t.Errorf("backup = %+v, %v; want one process and the possible losses", b, err)
 		}
