@@ -26,7 +26,18 @@ type RestoreOptions struct {
 	AcceptLosses bool
 	// Select, if not nil, restores some processes into a running cluster.
 	Select *RestoreSelection
+	// Timers defaults to [TimersResume].
+	Timers RestoreTimers
 }
+
+// RestoreTimers says when the timers of restored processes fire.
+type RestoreTimers string
+
+// The choices.
+const (
+	TimersResume   RestoreTimers = "resume"   // after the time that they had left when the backup began
+	TimersOriginal RestoreTimers = "original" // at their original times, or at once if those have passed
+)
 
 // A RestorePhase is one pass of a restore over all processes.
 type RestorePhase string
@@ -74,6 +85,10 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 	}
 
 	q := url.Values{"park_unreadable": {strconv.FormatBool(o.ParkUnreadable)}}
+
+	if o.Timers != "" && o.Timers != TimersResume { // sent only if needed, because older servers refuse the unknown parameter
+		q.Set("timers", string(o.Timers))
+	}
 
 	if o.Select != nil {
 		o.Select.addTo(q)

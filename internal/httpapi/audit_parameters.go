@@ -28,7 +28,8 @@ func recordable(name string) bool {
 		"process", "message", "handler", "etag", "schema_version", "kind", "key", "prefix", "ids", "park_unreadable", "accept_losses",
 		"release", "revision", "to", "stages", "gates", "canary", "bake_ms",
 		"stage_ms", "accept_pause_ms", "accept_restart", "no_pacing", "rate",
-		"max_quarantined", "over_budget", "supersede", "full", "only", "values", "stream", "after":
+		"max_quarantined", "over_budget", "supersede", "full", "only", "values", "stream", "after",
+		"timers":
 		return true
 	}
 

@@ -43,6 +43,7 @@ func (a *adminHandler) restoreRoute() route {
 		query[bool]("dry_run", "Only check; do this first, because a failure can leave processes staged"),
 		query[bool]("park_unreadable", "Park the processes that the release cannot read"),
 		query[bool]("accept_losses", "Allow a backup that lacks lost processes in an empty cluster"),
+		query[string]("timers", "With original, timers fire at their original times; by default they resume"),
 		query[string]("only", "Select only lost or only missing processes; without it, selected ones are replaced"),
 		query[[]string]("key", "Select the process KIND/KEY"),
 		query[[]string]("prefix", "Select the processes that start with KIND/PREFIX"),
@@ -192,9 +193,11 @@ func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 			*lists[name], o.Select = values, &s
 		case name == "only" && len(values) == 1:
 			s.Only, o.Select = admin.RestoreScope(values[0]), &s
+		case name == "timers" && len(values) == 1:
+			o.Timers = admin.RestoreTimers(values[0])
 		case flags[name] == nil || len(values) > 1:
 			return o, badRequest("unknown query parameter %q (known: key, prefix, kind; "+
-				"and once each: dry_run, park_unreadable, accept_losses, only)", name)
+				"and once each: dry_run, park_unreadable, accept_losses, only, timers)", name)
 		default:
 			*flags[name], err = strconv.ParseBool(values[0])
 			if err != nil {

@@ -62,6 +62,7 @@ func newRestore(a *app) *cobra.Command {
 	f.BoolVar(&o.DryRun, "dry-run", false, "make all checks and change nothing")
 	f.BoolVar(&o.ParkUnreadable, "park-unreadable", false, "park the processes that the release cannot read instead of refusing")
 	f.BoolVar(&o.AcceptLosses, "accept-losses", false, "allow a backup that lacks lost processes in an empty cluster")
+	f.StringVar((*string)(&o.Timers), "timers", "", "`when` timers fire: at their original times, or resume with the time they had left")
 	f.BoolVar(&lost, "lost", false, "restore only processes whose loss has not been accepted")
 	f.BoolVar(&missing, "missing", false, "restore only processes that do not exist, including those that have ended")
 	f.StringArrayVar(&s.Keys, "key", nil, "select the process `KIND/KEY` (repeatable)")

@@ -2,6 +2,7 @@ package image
 
 import (
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -62,4 +63,27 @@ func (x *Codec) Retained(p backupfile.Process) *Provenance {
 	}
 
 	return nil
+}
+
+// DelayTimers adds a duration, which may be negative, to the time that the timers of a record have left.
+func DelayTimers(r *handoff.Record, by time.Duration) {
+	for i := range r.Timers {
+		r.Timers[i].Remaining += int64(by)
+	}
+}
+
+// Backdate returns an [Opaque] record whose timers count from some time before it was made.
+func (x *Codec) Backdate(record []byte, by time.Duration) ([]byte, error) {
+	saved := handoff.Sealed{Bytes: record}
+	if r, err := saved.Record(x.Now()); err != nil || len(r.Timers) == 0 {
+		return record, err
+	}
+
+	sealed, err := saved.Amend(x.Now(), func(r *handoff.Record) error {
+		DelayTimers(r, by)
+
+		return nil
+	})
+
+	return sealed.Bytes, err
 }

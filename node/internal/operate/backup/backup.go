@@ -31,7 +31,8 @@ type run struct {
 	ctx  context.Context
 	fail context.CancelCauseFunc
 
-	losses losses // losses from before the backup began
+	began  time.Time // by this node's clock; the timers of all records count from then
+	losses losses    // losses from before the backup began
 
 	fetching *semaphore.Weighted // see [fetchBudget]
 
@@ -56,7 +57,7 @@ type shardRun struct {
 func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) (err error) {
 	lost, err := s.losses(ctx)
 	if err == nil && len(lost.shards) > 0 {
-		err = s.requireRecovery(ctx, "back up a cluster with unaccepted losses")
+		err = s.require(ctx, &Request{Recovers: true}, "back up a cluster with unaccepted losses")
 	}
 
 	if err != nil {
@@ -74,6 +75,7 @@ func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*bac
 		cut:      newCut(s, header.ID),
 		ctx:      ctx,
 		fail:     fail,
+		began:    time.Now(),
 		losses:   lost,
 		fetching: semaphore.NewWeighted(fetchBudget),
 		writing:  make(chan struct{}, 1),
@@ -109,7 +111,7 @@ func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*bac
 }
 
 func (s *Service) header(ctx context.Context) backupfile.Header {
-	h := backupfile.Header{ID: rand.Text(), Expected: s.Expected(ctx), Started: time.Now().UTC()}
+	h := backupfile.Header{ID: rand.Text(), Expected: s.Expected(ctx), Started: s.Lifecycle.Time().UTC()}
 
 	s.Cluster.Table(func(t *ownership.Table) {
 		h.Cluster, h.ClusterID = t.Cluster, segue.NodeID(t.ID).String()
@@ -259,8 +261,14 @@ func (r *run) write(addr segue.Address, reply *operator.BackupReply) error {
 			return err
 		}
 
+		copied := time.Since(r.began)
+
 		p.Condition = a.Saved.Condition
 		p.Record, err = r.fetch(ctx, a.Saved)
+		if err == nil && len(p.Record) > 0 {
+			p.Record, err = r.svc.Images.Backdate(p.Record, copied)
+		}
+
 		if err == nil && a.Outbox {
 			p.Record, err = r.svc.Images.EditOutbox(p.Record, r.undelivered)
 		}

@@ -99,11 +99,11 @@ func (s *Service) noLossSince(ctx context.Context, before losses) error {
 	return err
 }
 
-// requireRecovery returns an error if any node is too old to back up or restore a cluster that has losses.
-func (s *Service) requireRecovery(ctx context.Context, what string) error {
+// require returns an error if any node is too old for a capability probe.
+func (s *Service) require(ctx context.Context, probe *Request, what string) error {
 	return retry(ctx, func(ctx context.Context) error {
 		_, err := peer.All(ctx, s.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
-			a, err := ask(ctx, s.Peers, node, &Request{Recovers: true})
+			a, err := ask(ctx, s.Peers, node, probe)
 			if errors.Is(err, segue.ErrBadRequest) {
 				err = fmt.Errorf("node %s runs a version of Segue that cannot %s; upgrade or stop it first: %w",
 					s.Peers.NameOf(node), what, segue.ErrRefused)

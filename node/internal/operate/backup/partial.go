@@ -66,7 +66,7 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 		return nil, err
 	}
 
-	if err := r.svc.requireRecovery(ctx, "restore into a running cluster"); err != nil {
+	if err := r.svc.require(ctx, &Request{Recovers: true}, "restore into a running cluster"); err != nil {
 		return nil, err
 	}
 
@@ -332,7 +332,7 @@ func (p *partial) releaseAll(ctx context.Context, progress func(uint64)) error {
 }
 
 func (p *partial) releaseOne(ctx context.Context, addr segue.Address, t *taken) error {
-	q := &operator.RecoverStep{Step: operator.RestoreStep{Action: operator.Release}, Together: t.together}
+	q := &operator.RecoverStep{Step: operator.RestoreStep{Action: operator.Release, Since: p.since}, Together: t.together}
 	if p.salt != "" {
 		q.Rewind = &operator.Rewind{Salt: p.salt, Resent: t.resent, Withdrawn: t.withdrawn}
 	}

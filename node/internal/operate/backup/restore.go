@@ -29,6 +29,7 @@ type restore struct {
 	svc     *Service
 	in      *backupfile.Reader
 	options admin.RestoreOptions
+	since   int64 // see [operator.RestoreStep]
 
 	anchor  segue.Address
 	staging operator.Staging // the anchor's staging status before this pass
@@ -57,10 +58,12 @@ func (s *Service) Restore(
 
 	r := &restore{svc: s, in: in, options: o, resident: map[segue.NodeID]uint64{}}
 
-	var (
-		result admin.Restore
-		err    error
-	)
+	var result admin.Restore
+
+	err := r.chooseTimers(ctx)
+	if err != nil {
+		return result, err
+	}
 
 	if o.Select != nil {
 		result.Partial, err = r.partly(ctx, released)
@@ -73,6 +76,23 @@ func (s *Service) Restore(
 	result.UnreadableMessages, result.UnreadableMessage = r.messages.count, r.messages.example
 
 	return result, err
+}
+
+func (r *restore) chooseTimers(ctx context.Context) error {
+	switch r.options.Timers {
+	case "", admin.TimersResume:
+		return nil
+	case admin.TimersOriginal:
+		r.since = r.in.Header.Started.UnixMilli()
+
+		if err := r.svc.Lifecycle.Wait(ctx); err != nil {
+			return fmt.Errorf("%w: %w", err, segue.ErrRetry)
+		}
+
+		return r.svc.require(ctx, &Request{Schedules: true}, "keep timers at their original times (--timers resume does without)")
+	}
+
+	return fmt.Errorf("timers is %q; use %s or %s: %w", r.options.Timers, admin.TimersOriginal, admin.TimersResume, segue.ErrBadRequest)
 }
 
 // whole restores all processes into an empty cluster.
@@ -261,7 +281,7 @@ func (r *restore) check(ctx context.Context, p backupfile.Process) (readable boo
 }
 
 func (r *restore) step(ctx context.Context, addr segue.Address, action operator.RestoreAction, saved operator.Saved) error {
-	b, err := wire.Marshal(&operator.RestoreStep{Action: action, Backup: r.in.Header.ID, Saved: saved})
+	b, err := wire.Marshal(&operator.RestoreStep{Action: action, Backup: r.in.Header.ID, Saved: saved, Since: r.since})
 	if err == nil {
 		_, err = r.svc.Router.Write(ctx, addr, operator.RestoreMessage, b)
 	}

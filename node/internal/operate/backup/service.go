@@ -69,6 +69,8 @@ type Request struct {
 	// Rewinds is a capability probe. A node refuses it if it cannot reset the messages between restored processes
 	// to their state in the backup; see [operator.Rewind].
 	Rewinds bool `msgpack:"w,omitempty"`
+	// Schedules is a capability probe. A node refuses it if it cannot give restored timers their original times.
+	Schedules bool `msgpack:"t,omitempty"`
 	// Save asks the owner of these processes for copies. Segue 0.5.0 and earlier refuse it as a bad request.
 	Save []string `msgpack:"s,omitempty"`
 }
@@ -106,7 +108,7 @@ func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *
 		err = s.serveCheck(ctx, q.Check, a)
 	case len(q.Save) > 0:
 		a.Saved = s.serveSave(ctx, q.Save)
-	case q.Recovers, q.Rewinds:
+	case q.Recovers, q.Rewinds, q.Schedules:
 	case q.Flush:
 		if s.Flush != nil {
 			err = s.Flush(ctx)

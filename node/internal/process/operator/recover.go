@@ -87,7 +87,7 @@ func (o *Service) runRecoverStep(p host.Process, q *RecoverStep) (*Pending, erro
 
 		return pendingOf(&p.Content), nil
 	case step.Action == Release && stagingOf(p).Backup == step.Backup:
-		return nil, o.release(p, func(saved *savedProcess) error { return newMerge(saved, q).run(&p.Content) })
+		return nil, o.release(p, step.Since, func(saved *savedProcess) error { return newMerge(saved, q).run(&p.Content) })
 	default:
 		_, err := o.runRestoreStep(p, step)
 

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -42,6 +43,9 @@ type RestoreStep struct {
 	Action RestoreAction `msgpack:"a"`
 	Backup string        `msgpack:"b"`
 	Saved  Saved         `msgpack:"p"` // for Stage
+	// Since is set for Release if timers keep their original times. It is when the backup began, by the cluster's time in Unix
+	// milliseconds. Segue 0.6.0 refuses the field.
+	Since int64 `msgpack:"s,omitempty"`
 }
 
 // stagingOf returns the zero value unless p is staged.
@@ -66,7 +70,7 @@ func (o *Service) runRestoreStep(p host.Process, step *RestoreStep) (*struct{}, 
 	case step.Action == Commit:
 		p.SetNote(extCommitted, nil)
 	case step.Action == Release:
-		err = o.release(p, nil)
+		err = o.release(p, step.Since, nil)
 	default:
 		err = fmt.Errorf("restore action %d: %w", step.Action, segue.ErrUnsupported)
 	}
@@ -107,8 +111,8 @@ type savedProcess struct {
 }
 
 // release replaces a staged process by its saved record, after amend, if not nil, has edited the
-// messages. Its timers resume now.
-func (o *Service) release(p host.Process, amend func(*savedProcess) error) error {
+// messages. Its timers resume now, unless since is set; see [RestoreStep].
+func (o *Service) release(p host.Process, since int64, amend func(*savedProcess) error) error {
 	// A staged process that was passive returns to memory now, so the memory limit is checked again.
 	if p.Fetched() {
 		if err := p.Admit(); err != nil {
@@ -128,6 +132,10 @@ func (o *Service) release(p host.Process, amend func(*savedProcess) error) error
 
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.Addr, err)
+	}
+
+	if since != 0 {
+		image.DelayTimers(&r, min(time.UnixMilli(since).Sub(o.Images.Time().Time), 0))
 	}
 
 	o.Driver().Inspect(p.Shard(), func(home *handoff.Replica) { image.ResumeSaved(&r, home.View().Epoch, p.Effect.Ver+1) })
