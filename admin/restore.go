@@ -97,8 +97,11 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 	}
 
 	result, err := c.upload(ctx, u, RestoreChecking, q)
-	if err == nil && !o.DryRun {
+	if checked := result.Partial; err == nil && !o.DryRun {
 		result, err = c.upload(ctx, u, RestoreStaging, q)
+		if checked != nil && result.Partial != nil {
+			result.Partial.Reverted = checked.Reverted
+		}
 	}
 
 	result.Backup = backup

@@ -3,8 +3,8 @@ package admin
 import "net/url"
 
 // A RestoreSelection chooses the processes of a backup that are restored into a running cluster. It selects those
-// that match any of Keys, Prefixes and Kinds, or all processes if these three are empty. At least one of the four
-// fields must be set.
+// that match any of Keys, Prefixes and Kinds, or all processes if these three are empty. If they are, Only or All
+// must be set.
 type RestoreSelection struct {
 	// Only limits the restore to processes that the cluster lacks. If it is empty, selected processes that exist
 	// are replaced.
@@ -12,6 +12,9 @@ type RestoreSelection struct {
 	Keys     []string // KIND/KEY
 	Prefixes []string // KIND/PREFIX
 	Kinds    []string
+	All      bool // select all processes
+	// RemoveCreated also deletes the selected processes that the backup lacks. It needs a complete backup of this cluster.
+	RemoveCreated bool
 }
 
 // A RestoreScope limits a restore to processes that the cluster lacks.
@@ -32,6 +35,14 @@ type PartialRestore struct {
 	// Conflicts are kept processes that may lack writes of the retained copy, but were written after the loss or cannot be
 	// compared with the copy. To replace one, select its key without a scope.
 	Conflicts RestoredProcesses `json:"conflicts,omitzero"`
+	// Reverted are those of the replaced processes that lose later writes: their state differs from the backup, or cannot be compared.
+	// It is counted before the restore, and is absent from nodes of Segue 0.6.0.
+	Reverted *RestoredProcesses `json:"reverted,omitempty"`
+	Removed  RestoredProcesses  `json:"removed,omitzero"` // created since the backup
+	// Undo is the ID of the [KeptBackup] with the selected processes from just before the restore. NoUndo says why there is none,
+	// although the restore could discard writes.
+	Undo   string `json:"undo,omitempty"`
+	NoUndo string `json:"no_undo,omitempty"`
 }
 
 // RestoredProcesses counts processes, and names the first 5,000 in order.
@@ -46,4 +57,10 @@ func (s *RestoreSelection) addTo(q url.Values) {
 	q["key"] = s.Keys
 	q["prefix"] = s.Prefixes
 	q["kind"] = s.Kinds
+
+	for name, set := range map[string]bool{"all": s.All, "remove_created": s.RemoveCreated} {
+		if set {
+			q.Set(name, "true")
+		}
+	}
 }

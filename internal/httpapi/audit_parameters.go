@@ -29,7 +29,7 @@ func recordable(name string) bool {
 		"release", "revision", "to", "stages", "gates", "canary", "bake_ms",
 		"stage_ms", "accept_pause_ms", "accept_restart", "no_pacing", "rate",
 		"max_quarantined", "over_budget", "supersede", "full", "only", "values", "stream", "after",
-		"timers":
+		"timers", "remove_created", "backup", "before_rollout", "keys", "prefixes", "kinds", "changed":
 		return true
 	}
 

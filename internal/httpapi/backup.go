@@ -47,7 +47,9 @@ func (a *adminHandler) restoreRoute() route {
 		query[string]("only", "Select only lost or only missing processes; without it, selected ones are replaced"),
 		query[[]string]("key", "Select the process KIND/KEY"),
 		query[[]string]("prefix", "Select the processes that start with KIND/PREFIX"),
-		query[[]string]("kind", "Select the processes of a kind"))
+		query[[]string]("kind", "Select the processes of a kind"),
+		query[bool]("all", "Select all processes"),
+		query[bool]("remove_created", "Delete the selected processes that the backup lacks"))
 }
 
 func (a *adminHandler) ifBackups(h http.HandlerFunc) http.HandlerFunc {
@@ -179,7 +181,10 @@ type restoreLine struct {
 func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 	var s admin.RestoreSelection
 
-	flags := map[string]*bool{"dry_run": &o.DryRun, "park_unreadable": &o.ParkUnreadable, "accept_losses": &o.AcceptLosses}
+	flags := map[string]*bool{
+		"dry_run": &o.DryRun, "park_unreadable": &o.ParkUnreadable, "accept_losses": &o.AcceptLosses,
+		"all": &s.All, "remove_created": &s.RemoveCreated,
+	}
 	lists := map[string]*[]string{"key": &s.Keys, "prefix": &s.Prefixes, "kind": &s.Kinds}
 
 	parameters, err := url.ParseQuery(r.URL.RawQuery) // ignoring a malformed parameter could widen the selection
@@ -197,13 +202,17 @@ func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 			o.Timers = admin.RestoreTimers(values[0])
 		case flags[name] == nil || len(values) > 1:
 			return o, badRequest("unknown query parameter %q (known: key, prefix, kind; "+
-				"and once each: dry_run, park_unreadable, accept_losses, only, timers)", name)
+				"and once each: dry_run, park_unreadable, accept_losses, only, timers, all, remove_created)", name)
 		default:
 			*flags[name], err = strconv.ParseBool(values[0])
 			if err != nil {
 				return o, badRequest("%q is %q, want true or false", name, values[0])
 			}
 		}
+	}
+
+	if s.All || s.RemoveCreated {
+		o.Select = &s
 	}
 
 	return o, nil

@@ -66,7 +66,27 @@ type Header struct {
 	Retained Retained `json:"retained,omitzero"`
 	// ClusterID is empty in a retained copy, and in the files of Segue 0.6.0.
 	ClusterID string `json:"cluster_id,omitempty"`
+	// Occasion is set if the cluster took the backup by itself, and Scope if that backup has only some processes.
+	Occasion Occasion `json:"occasion,omitzero"`
+	Scope    Scope    `json:"scope,omitzero"`
 }
+
+// An Occasion says why a cluster takes a backup. It is also part of the wire format.
+type Occasion struct {
+	Reason  string         `json:"reason" msgpack:"w"`
+	Rollout segue.Revision `json:"rollout,omitempty" msgpack:"r"` // the rollout that is about to start
+	To      string         `json:"to,omitempty" msgpack:"t"`      // its release
+}
+
+// A Scope selects the processes that match any of its patterns, or all if it has none. It is also part of the wire format.
+type Scope struct {
+	Keys     []string `json:"keys,omitempty" msgpack:"k"`     // KIND/KEY
+	Prefixes []string `json:"prefixes,omitempty" msgpack:"p"` // KIND/PREFIX
+	Kinds    []string `json:"kinds,omitempty" msgpack:"n"`
+}
+
+// All reports whether the scope has no pattern.
+func (s *Scope) All() bool { return len(s.Keys)+len(s.Prefixes)+len(s.Kinds) == 0 }
 
 // Lossy reports whether the cluster had lost more than its last async writes.
 func (h *Header) Lossy() bool {

@@ -25,6 +25,8 @@ type differ struct {
 	changes []Change
 	total   int
 	probe   bool // only test for equality: stop at the first difference and record no changes
+
+	found func(at place, before, after raw) // if set, it is called for every difference
 }
 
 func (d *differ) compare(before, after raw, at place) {
@@ -35,11 +37,19 @@ func (d *differ) compare(before, after raw, at place) {
 	case before.is('[') && after.is('['):
 		d.lists(before, after, at)
 	case !sameText(before, after):
-		d.total++
+		d.add(before, after, at)
+	}
+}
 
-		if d.total <= maxChanges && !d.probe {
-			d.changes = append(d.changes, Change{Path: wire.Clip(at.String(), maxText), Before: describe(before), After: describe(after)})
-		}
+func (d *differ) add(before, after raw, at place) {
+	d.total++
+
+	if d.total <= maxChanges && !d.probe {
+		d.changes = append(d.changes, Change{Path: wire.Clip(at.String(), maxText), Before: describe(before), After: describe(after)})
+	}
+
+	if d.found != nil {
+		d.found(at, before, after)
 	}
 }
 

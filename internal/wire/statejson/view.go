@@ -51,6 +51,7 @@ type original struct {
 	value      reflect.Value
 	encoded    string // wire encoding, set only by viewer.leaf
 	positional bool   // the reference depends on a position, so it is valid only for this exact state
+	at         place  // set only for a masked field
 }
 
 // The pseudo-fields that hold a whole state.
@@ -106,7 +107,7 @@ func (w *viewer) field(f *field, v reflect.Value, at place) {
 	}
 
 	text := maskPrefix + strings.TrimPrefix(at.String(), ".") + ")"
-	w.remember(reference{field: f, text: text}, original{value: v, positional: at.positional})
+	w.remember(reference{field: f, text: text}, original{value: v, positional: at.positional, at: at})
 	w.quote(text)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
@@ -133,6 +134,9 @@ func newBackups(b Below) *backup.Service {
 		Expected:   b.Release.Preflight.Expected,
 		Flush:      b.Storage.Flush,
 		Memory:     c.Memory,
+		Safeguard: func(context.Context, *backupfile.Scope) (string, error) {
+			return "", errors.New("the cluster keeps no backups")
+		},
 	}
 
 	b.Calls.Outbox.Barrier = backups.Barrier.Deliver

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -86,4 +87,14 @@ func (x *Codec) Backdate(record []byte, by time.Duration) ([]byte, error) {
 	})
 
 	return sealed.Bytes, err
+}
+
+// StateOf returns the state in a self-contained record, converted to this release. It calls functions of the service.
+func (x *Codec) StateOf(addr segue.Address, r *handoff.Record) (any, error) {
+	c, _, err := x.decodeCopy(addr, *r, nil)
+	if err == nil && c.State == nil {
+		err = errors.New("the record has no state that this release serves")
+	}
+
+	return c.State, err
 }

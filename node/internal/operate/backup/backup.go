@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -14,9 +15,9 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
@@ -27,6 +28,7 @@ const fetchBudget = 3 * bulk.ChunkSize
 // A run is the state of one backup on the node that coordinates it.
 type run struct {
 	svc  *Service
+	job  *Job // nil for an operator's backup
 	cut  *cut
 	ctx  context.Context
 	fail context.CancelCauseFunc
@@ -34,17 +36,21 @@ type run struct {
 	began  time.Time // by this node's clock; the timers of all records count from then
 	losses losses    // losses from before the backup began
 
+	patience time.Duration // for one process
+
 	fetching *semaphore.Weighted // see [fetchBudget]
 
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
 
-	distant   bool              // set before the first round
+	batched   bool              // set before the first round
+	singles   chan struct{}     // likewise; a semaphore for the copies that a job does not wait for
 	saves     chan *bulk.Window // likewise; holds the window for [Request].Save, except while a batch waits for room in it
 	unbatched sync.Map          // the owners that refuse [Request].Save, by node ID
 
-	mu     sync.Mutex // guards shards
+	mu     sync.Mutex // guards the fields below
 	shards []shardRun
+	scope  *selection
 }
 
 // shardRun is the progress of one shard.
@@ -54,64 +60,137 @@ type shardRun struct {
 }
 
 // Backup implements [httpapi.Backups].
-func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) (err error) {
-	lost, err := s.losses(ctx)
-	if err == nil && len(lost.shards) > 0 {
-		err = s.require(ctx, &Request{Recovers: true}, "back up a cluster with unaccepted losses")
-	}
+func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) error {
+	return s.write(ctx, nil, open)
+}
 
-	if err != nil {
-		return err
-	}
+// write waits until a backup can begin, and writes it. Every backup waits for a job, and a job waits a while for an operator's backup.
+func (s *Service) write(ctx context.Context, job *Job, open func(backupfile.Header) (*backupfile.Writer, error)) error {
+	for began := time.Now(); ; {
+		opened := false
 
-	header := s.header(ctx)
-	header.Losses = lost.shards
+		err := s.attempt(ctx, job, func(h backupfile.Header) (*backupfile.Writer, error) {
+			opened = true
+
+			return open(h)
+		})
+
+		waits := errors.Is(err, segue.ErrBusy) || (job != nil && time.Since(began) < Patience)
+		if opened || !isRunning(err) || !waits {
+			return err
+		}
+
+		if !clock.Pause(ctx, renewEvery/4+mathrand.N(renewEvery)) { // two backups that have each raised some barriers must not meet again
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (s *Service) attempt(ctx context.Context, job *Job, open func(backupfile.Header) (*backupfile.Writer, error)) error {
+	var watchdog sync.WaitGroup
+	defer watchdog.Wait()
 
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
 	r := &run{
-		svc:      s,
-		cut:      newCut(s, header.ID),
-		ctx:      ctx,
-		fail:     fail,
-		began:    time.Now(),
-		losses:   lost,
-		fetching: semaphore.NewWeighted(fetchBudget),
-		writing:  make(chan struct{}, 1),
-		shards:   make([]shardRun, s.Cluster.Shards()),
+		svc: s, job: job, ctx: ctx, fail: fail, patience: Patience,
+		fetching: semaphore.NewWeighted(fetchBudget), writing: make(chan struct{}, 1),
 	}
-	if !acquire(ctx, func() bool { return s.current.CompareAndSwap(nil, r) }) {
-		return errRunning
+
+	if job != nil {
+		r.patience = briefPatience
+
+		watchdog.Go(func() { fail(job.watch(ctx)) })
+	}
+
+	header, err := r.prepare()
+	if err != nil {
+		return firstError(context.Cause(ctx), err)
+	}
+
+	other := ""
+	claimed := func() bool {
+		if current := s.current.Load(); current != nil {
+			other = current.cut.backup
+		}
+
+		return s.current.CompareAndSwap(nil, r)
+	}
+
+	if !acquire(ctx, claimed) {
+		return running(other)
 	}
 
 	defer s.current.Store(nil)
 	defer r.cut.lower(ctx)
+
+	return r.write(header, open)
+}
+
+// prepare returns the header of the backup, without its time.
+func (r *run) prepare() (header backupfile.Header, err error) {
+	s := r.svc
+
+	if r.job == nil {
+		r.losses, err = s.losses(r.ctx)
+	} else { // a job may follow a crash at once
+		r.losses, err = s.settledLosses(r.ctx)
+	}
+
+	if err == nil && len(r.losses.shards) > 0 {
+		err = s.require(r.ctx, &Request{Recovers: true}, "back up a cluster with unaccepted losses")
+	}
+
+	if err != nil {
+		return header, err
+	}
+
+	header = s.header(r.ctx)
+	header.Losses = r.losses.shards
+
+	if r.job != nil {
+		header.ID, header.Occasion, header.Scope = r.job.ID, r.job.Occasion, r.job.Scope
+	}
+
+	r.cut, r.shards = newCut(s, header.ID), make([]shardRun, s.Cluster.Shards())
+	r.scope, err = newSelection(&header.Scope, s.Names)
+
+	return header, err
+}
+
+// write raises the barriers, and writes all processes.
+func (r *run) write(header backupfile.Header, open func(backupfile.Header) (*backupfile.Writer, error)) (err error) {
+	s := r.svc
+
+	if err := r.cut.confirm(r.ctx); err != nil {
+		return err
+	}
+
+	r.began, header.Started = time.Now(), s.Lifecycle.Time().UTC()
 
 	r.out, err = open(header)
 	if err != nil {
 		return err
 	}
 
-	if err := r.cut.confirm(ctx); err != nil {
-		return err
-	}
+	r.cut.publish()
 
 	if err := r.copyAll(); err != nil {
 		return err
 	}
 
-	if err := errors.Join(r.cut.confirm(ctx), explainLoss(s.noLossSince(ctx, lost))); err != nil {
+	if err := errors.Join(r.cut.confirm(r.ctx), explainLoss(s.noLossSince(r.ctx, r.losses))); err != nil {
 		return err
 	}
 
-	s.Log.InfoContext(ctx, "wrote backup", "backup", header.ID, "processes", r.out.Totals.Processes, "bytes", r.out.Totals.Bytes)
+	s.Log.InfoContext(r.ctx, "wrote backup", "backup", header.ID, "processes", r.out.Totals.Processes, "bytes", r.out.Totals.Bytes)
 
 	return r.out.Close()
 }
 
 func (s *Service) header(ctx context.Context) backupfile.Header {
-	h := backupfile.Header{ID: rand.Text(), Expected: s.Expected(ctx), Started: s.Lifecycle.Time().UTC()}
+	h := backupfile.Header{ID: rand.Text(), Expected: s.Expected(ctx)}
 
 	s.Cluster.Table(func(t *ownership.Table) {
 		h.Cluster, h.ClusterID = t.Cluster, segue.NodeID(t.ID).String()
@@ -171,35 +250,47 @@ func (r *run) closeShard(id segue.ShardID) {
 	r.mu.Unlock()
 }
 
-// await starts the copy of a process if necessary, and waits for it. The copy continues if ctx ends.
+// start starts the copy of a process if necessary. It returns a channel that is closed when the copy has ended, or nil if there is none.
 //
-// If the caller has the process's reply already, await uses it unless a copy has started. The reply is then still
+// If the caller has the process's reply already, start uses it unless a copy has started. The reply is then still
 // consistent, because no message from or to the process is delivered before its copy starts.
-func (r *run) await(ctx context.Context, addr segue.Address, reply *operator.BackupReply) error {
+func (r *run) start(addr segue.Address, reply *operator.BackupReply) <-chan struct{} {
 	r.mu.Lock()
+	defer r.mu.Unlock()
+
 	s := &r.shards[segue.ShardOf(addr, uint32(len(r.shards)))]
 
 	done := s.copies[addr]
-	if done == nil && !s.closed {
-		if s.copies == nil {
-			s.copies = map[segue.Address]chan struct{}{}
-		}
-
-		done = make(chan struct{})
-		s.copies[addr] = done
-
-		go func() {
-			defer close(done)
-
-			if err := r.tolerate(addr, r.copyOne(addr, reply)); err != nil {
-				r.fail(explainLoss(fmt.Errorf("failed to copy %s: %w", addr, err)))
-			}
-		}()
+	if done != nil || s.closed || !r.scope.match(addr) {
+		return done
 	}
 
-	r.mu.Unlock()
+	if s.copies == nil {
+		s.copies = map[segue.Address]chan struct{}{}
+	}
 
-	if done != nil {
+	done = make(chan struct{})
+	s.copies[addr] = done
+
+	go func() {
+		defer close(done)
+
+		err := r.tolerate(addr, r.copyOne(addr, reply))
+		if err != nil && r.job != nil {
+			err = r.skip(addr, err)
+		}
+
+		if err != nil {
+			r.fail(explainLoss(fmt.Errorf("failed to copy %s: %w", addr, err)))
+		}
+	}()
+
+	return done
+}
+
+// await is like [run.start], and waits for the copy. The copy continues if ctx ends.
+func (r *run) await(ctx context.Context, addr segue.Address, reply *operator.BackupReply) error {
+	if done := r.start(addr, reply); done != nil {
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -216,11 +307,9 @@ func (r *run) copyOne(addr segue.Address, reply *operator.BackupReply) error {
 	}
 
 	if reply == nil {
-		err := retry(r.ctx, func(ctx context.Context) (err error) {
-			reply, err = r.svc.query(ctx, addr, &operator.BackupQuery{})
+		var err error
 
-			return err
-		})
+		reply, err = r.query(addr, &operator.BackupQuery{})
 		if err != nil {
 			return err
 		}
@@ -234,7 +323,18 @@ func (r *run) copyOne(addr segue.Address, reply *operator.BackupReply) error {
 		defer r.fetching.Release(cost)
 	}
 
-	return r.write(addr, reply)
+	return r.save(addr, reply)
+}
+
+// query repeats a query for as long as the backup waits for one process.
+func (r *run) query(addr segue.Address, q *operator.BackupQuery) (reply *operator.BackupReply, err error) {
+	err = retryFor(r.ctx, r.patience, func(ctx context.Context) error {
+		reply, err = r.svc.queryWithin(ctx, r.patience, addr, q)
+
+		return err
+	})
+
+	return reply, err
 }
 
 // fetchCost returns an offered record's share of [fetchBudget]. A fetch always has one chunk in flight, even on a congested
@@ -245,16 +345,16 @@ func fetchCost(size int) int64 {
 	return int64(min(max(min(size, bulk.ChunkSize), size/heldPerByte, 0), fetchBudget))
 }
 
-// write fetches the record of a reply and adds it to the backup.
-func (r *run) write(addr segue.Address, reply *operator.BackupReply) error {
+// save fetches the record of a reply and adds it to the backup.
+func (r *run) save(addr segue.Address, reply *operator.BackupReply) error {
 	p := backupfile.Process{Address: addr}
 
-	err := retry(r.ctx, func(ctx context.Context) (err error) {
+	err := retryFor(r.ctx, r.patience, func(ctx context.Context) (err error) {
 		a := reply
 		reply = nil // its offer may expire
 
 		if a == nil {
-			a, err = r.svc.query(ctx, addr, &operator.BackupQuery{})
+			a, err = r.svc.queryWithin(ctx, r.patience, addr, &operator.BackupQuery{})
 		}
 
 		if err != nil {
@@ -275,23 +375,42 @@ func (r *run) write(addr segue.Address, reply *operator.BackupReply) error {
 
 		return err
 	})
-	if err != nil || len(p.Record) == 0 {
+	if err != nil {
 		return err
+	}
+
+	if r.job != nil {
+		r.job.steps.Add(1)
+		r.job.Copied.Add(1)
+	}
+
+	return r.add(p)
+}
+
+func (r *run) fetch(ctx context.Context, saved operator.Saved) ([]byte, error) {
+	if r.job != nil && saved.Offer != nil {
+		r.job.fetching.Add(1)
+		defer r.job.fetching.Add(-1)
+	}
+
+	return r.svc.fetch(ctx, saved)
+}
+
+// add writes a process, if it has a record. An error ends the backup.
+func (r *run) add(p backupfile.Process) error {
+	if len(p.Record) == 0 {
+		return nil
 	}
 
 	r.writing <- struct{}{}
 	defer func() { <-r.writing }()
 
-	return r.out.Add(p)
-}
-
-// fetch returns a saved record. It does not copy one of this node, whose memory was admitted only for the encoding.
-func (r *run) fetch(ctx context.Context, saved operator.Saved) ([]byte, error) {
-	if record, own := r.svc.Operator.Offers.Take(r.svc.Cluster.ID(), saved.Offer); own {
-		return record, nil
+	err := r.out.Add(p)
+	if err != nil {
+		r.fail(err)
 	}
 
-	return peer.Fetch(ctx, r.svc.Peers, saved.Record, saved.Offer)
+	return err
 }
 
 // undelivered removes the messages that their receivers already have.
@@ -307,10 +426,10 @@ func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error)
 			return nil, err
 		}
 
-		a, err := r.svc.query(r.ctx, to, &operator.BackupQuery{Delivered: ids})
+		a, err := r.query(to, &operator.BackupQuery{Delivered: ids})
 		if err == nil {
 			outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
-		} else if r.tolerate(to, err) != nil {
+		} else if r.job == nil && r.tolerate(to, err) != nil { // a job keeps the messages, whose IDs the receiver would recognize
 			return nil, explainLoss(err) // hides ErrProcessLost, which the caller would take for a loss of the sender
 		}
 	}

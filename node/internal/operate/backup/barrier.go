@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -143,7 +144,7 @@ func (b *Barrier) hold(coordinator segue.NodeID, q *HoldRequest) (a HoldResponse
 
 	switch h := b.active(); {
 	case h != nil && h.backup != q.Backup:
-		return a, errRunning
+		return a, running(h.backup)
 	case q.End:
 		b.current = nil
 
@@ -168,4 +169,16 @@ func (b *Barrier) hold(coordinator segue.NodeID, q *HoldRequest) (a HoldResponse
 	return a, nil
 }
 
-var errRunning = fmt.Errorf("another backup is running; try again when it has ended: %w", segue.ErrRefused)
+// runningText is the same in all versions of Segue.
+const runningText = "another backup is running"
+
+// running returns the error for a backup that must give way to the one with this ID. Only a [Job] is worth waiting for.
+func running(id string) error {
+	if isJob(id) {
+		return fmt.Errorf("%s: %w", runningText, segue.ErrBusy)
+	}
+
+	return fmt.Errorf("%s; try again when it has ended: %w", runningText, segue.ErrRefused)
+}
+
+func isRunning(err error) bool { return err != nil && strings.Contains(err.Error(), runningText) }

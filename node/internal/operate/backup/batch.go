@@ -41,7 +41,7 @@ type round struct {
 }
 
 // copyShards copies the listed processes of all shards. Between neighbors, a round has one shard and a request one
-// process, which delays calls less.
+// process, which delays calls less. A job always asks for batches, in which the owners rest.
 func (r *run) copyShards() error {
 	var shard segue.ShardID
 
@@ -51,12 +51,22 @@ func (r *run) copyShards() error {
 	r.saves = make(chan *bulk.Window, 1)
 	r.saves <- w
 
-	r.distant = r.svc.Peers.Lanes(r.ctx, parallel) >= distantLanes
+	distant, lanes := r.svc.Peers.Lanes(r.ctx, parallel) >= distantLanes, parallel
+	if r.job != nil && !distant {
+		lanes = jobLanes
+	}
+
+	r.batched, r.singles = distant || r.job != nil, make(chan struct{}, parallel)
 	next := &round{byOwner: map[segue.NodeID][]segue.Address{}}
 
 	for list, err := range r.svc.lists(r.ctx, &r.losses) {
 		if err != nil {
 			return err
+		}
+
+		if r.job != nil {
+			r.job.steps.Add(1)
+			list = r.inScope(list)
 		}
 
 		var owner segue.NodeID
@@ -66,10 +76,10 @@ func (r *run) copyShards() error {
 		next.shards = append(next.shards, shard)
 		next.byOwner[owner] = append(next.byOwner[owner], list...)
 		next.processes += len(list)
-		next.lanes = max(next.lanes, min(len(list), parallel), 1)
+		next.lanes = max(next.lanes, min(len(list), lanes), 1)
 		shard++
 
-		if !r.distant || next.processes >= roundProcesses || int(shard) == len(r.shards) {
+		if !r.batched || next.processes >= roundProcesses || int(shard) == len(r.shards) {
 			if err := r.copyRound(next); err != nil {
 				return err
 			}
@@ -117,11 +127,11 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 	var saved []operator.BackupReply
 
 	_, single := r.unbatched.Load(owner)
-	single = single || !r.distant
+	single = single || !r.batched
 
 	for i, addr := range batch {
 		if len(saved) == 0 && !single {
-			a, err := r.save(owner, names[i:])
+			a, err := r.askSave(owner, names[i:])
 			single = err != nil
 
 			if err == nil {
@@ -136,7 +146,7 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 			reply, saved = &saved[0], saved[1:]
 		}
 
-		if err := r.await(r.ctx, addr, reply); err != nil {
+		if err := r.copyListed(addr, reply); err != nil {
 			return err
 		}
 	}
@@ -144,12 +154,44 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 	return nil
 }
 
-// save asks an owner for copies once the link has room for them. A full link would delay the renewals of barriers and leases.
-func (r *run) save(owner segue.NodeID, names []string) (a *Response, _ error) {
+// copyListed copies a process of a batch. A job waits for one that it must query only at the end of the round, since its handler may hang.
+func (r *run) copyListed(addr segue.Address, reply *operator.BackupReply) error {
+	if r.job == nil || reply != nil {
+		return r.await(r.ctx, addr, reply)
+	}
+
+	r.singles <- struct{}{}
+
+	done := r.start(addr, nil)
+
+	go func() {
+		<-done
+		<-r.singles
+	}()
+
+	return context.Cause(r.ctx)
+}
+
+func (r *run) inScope(list []segue.Address) []segue.Address {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return slices.DeleteFunc(list, func(addr segue.Address) bool { return !r.scope.match(addr) })
+}
+
+// askSave asks an owner for copies once the link has room for them. A full link would delay the renewals of barriers and leases.
+func (r *run) askSave(owner segue.NodeID, names []string) (a *Response, _ error) {
 	done := make(chan error, 1)
 
 	w := <-r.saves
 	err := w.Go(saveBytes, func(ctx context.Context) (err error) {
+		if r.job != nil {
+			var cancel context.CancelFunc
+
+			ctx, cancel = context.WithTimeout(ctx, jobSaveTimeout)
+			defer cancel()
+		}
+
 		a, err = ask(ctx, r.svc.Peers, owner, &Request{Save: names})
 		done <- err
 

@@ -49,17 +49,21 @@ func newCut(s *Service, backup string) *cut {
 
 // confirm returns when the barriers of all nodes are up.
 func (c *cut) confirm(ctx context.Context) error {
+	var fatal error
+
 	err := retry(ctx, func(ctx context.Context) error {
-		missing, err := c.renew(ctx)
-		if err == nil && missing != nil {
-			err = segue.FromCode(segue.ErrRetry.Code(), missing.Error())
+		var missing error
+
+		missing, fatal = c.renew(ctx)
+		if missing != nil {
+			return segue.FromCode(segue.ErrRetry.Code(), missing.Error())
 		}
 
-		return err
+		return nil
 	})
 
+	err = firstError(fatal, err)
 	c.raised = err == nil
-	c.publish()
 
 	return err
 }
@@ -129,7 +133,7 @@ func (c *cut) renew(ctx context.Context) (missing, fatal error) {
 
 	for node, n := range c.nodes {
 		switch {
-		case errors.Is(n.err, segue.ErrRefused):
+		case errors.Is(n.err, segue.ErrRefused), isRunning(n.err):
 			return nil, n.err
 		case c.raised && ((n.err == nil && n.answer.Bypassed) || time.Since(n.renewed) > HoldLease):
 			return nil, fmt.Errorf("node %s was out of contact and may have delivered messages that the backup lacks; run it again: %w",

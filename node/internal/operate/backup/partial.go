@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -19,9 +17,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
-// maxListed bounds each list of processes in the result of a partial restore.
-const maxListed = 5000
-
 // A partial is one attempt to restore some processes of a backup into a running cluster. It stages all of them
 // before it releases (starts) any, so that no timer or message of a restored process reaches one that is yet to be
 // restored. Unlike a full restore, it stores no progress: a later attempt treats a process that is still staged as
@@ -30,6 +25,9 @@ type partial struct {
 	*restore
 
 	selection *selection
+	overwrite operator.Presence
+	saved     census          // the selected processes of the backup, if created ones are to be removed
+	created   []segue.Address // the selected processes that the backup lacks, likewise
 	losses    losses
 	salt      string // yields new IDs for resent messages; empty if a node lacks [operator.Rewind]
 
@@ -44,6 +42,8 @@ type partial struct {
 type taken struct {
 	was    operator.Presence
 	staged bool // false if the outcome of staging is unknown
+	// reverted is set in a dry run if the process would lose later writes.
+	reverted bool
 
 	saved, current byReceiver // IDs of its undelivered messages: in the backup, and in the state that is replaced
 
@@ -53,15 +53,25 @@ type taken struct {
 	resent, withdrawn []handoff.ClientID
 }
 
-func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.PartialRestore, error) {
-	selected, err := newSelection(r.options.Select, r.svc.Names)
+// newPartial checks the selection, and that the cluster can restore it.
+func (r *restore) newPartial(ctx context.Context) (p *partial, err error) {
+	p = &partial{restore: r, taken: map[segue.Address]*taken{}}
+
+	p.overwrite, err = overwriteOf(r.options.Select)
 	if err != nil {
 		return nil, err
 	}
 
-	p := &partial{restore: r, selection: selected, taken: map[segue.Address]*taken{}}
+	p.selection, err = newSelection(scopeOf(r.options.Select), r.svc.Names)
+	if err != nil {
+		return nil, err
+	}
 
 	p.losses, err = r.svc.settledLosses(ctx)
+	if err == nil && r.options.Select.RemoveCreated {
+		err = r.svc.mayRemove(&r.in.Header)
+	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -71,12 +81,47 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	}
 
 	p.salt, err = r.svc.rewindSalt(ctx)
+
+	return p, err
+}
+
+// safeguard backs up the selected processes if the restore may discard their writes. It returns the ID of that backup, or why there
+// is none.
+func (p *partial) safeguard(ctx context.Context) (id, failure string) {
+	if p.options.DryRun || p.overwrite != operator.Present {
+		return "", ""
+	}
+
+	scope := scopeOf(p.options.Select)
+	if scope.All() {
+		scope = &p.in.Header.Scope
+	}
+
+	id, err := p.svc.Safeguard(ctx, scope)
+	if err != nil {
+		return "", err.Error()
+	}
+
+	return id, ""
+}
+
+func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.PartialRestore, error) {
+	p, err := r.newPartial(ctx)
 	if err != nil {
 		return nil, err
 	}
 
+	undo, noUndo := p.safeguard(ctx)
+
 	err = p.stageAll(ctx)
+	if err == nil && r.options.Select.RemoveCreated { // before the release, since restored processes may create others
+		err = p.removeCreated(ctx)
+	} else if err == nil {
+		err = p.selection.unmatched()
+	}
+
 	result := p.result()
+	result.Undo, result.NoUndo = undo, noUndo
 
 	if r.options.DryRun {
 		return result, err
@@ -95,7 +140,8 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	err = firstError(err, p.releaseAll(ctx, progress))
 
 	r.svc.Log.WarnContext(ctx, "restored processes from a backup", "backup", r.in.Header.ID,
-		"recreated", result.Recreated.Count, "replaced", result.Replaced.Count, "conflicts", result.Conflicts.Count, "complete", err == nil)
+		"recreated", result.Recreated.Count, "replaced", result.Replaced.Count, "removed", result.Removed.Count,
+		"conflicts", result.Conflicts.Count, "undo", undo, "complete", err == nil)
 
 	if errors.Is(err, segue.ErrProcessLost) {
 		err = fmt.Errorf("processes were lost during the restore (%s); run it again: %w", err.Error(), segue.ErrRetry)
@@ -117,6 +163,10 @@ func (p *partial) stageAll(ctx context.Context) error {
 	for saved, err := range p.in.All() {
 		err = firstError(err, ctx.Err())
 		if err == nil && p.selection.match(saved.Address) {
+			if p.options.Select.RemoveCreated && saved.Condition != backupfile.Ended {
+				p.saved.add(saved.Address)
+			}
+
 			err = startRecord(w, saved, p.take)
 		}
 
@@ -125,7 +175,7 @@ func (p *partial) stageAll(ctx context.Context) error {
 		}
 	}
 
-	return firstError(w.Wait(), p.selection.unmatched(), p.refusal())
+	return firstError(w.Wait(), p.refusal())
 }
 
 // take checks one process and, unless this is a dry run, stages it.
@@ -139,7 +189,7 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 		return nil
 	}
 
-	step := operator.RecoverStep{Overwrite: p.selection.overwrite}
+	step := operator.RecoverStep{Overwrite: p.overwrite}
 	// The backup has no usable state for this process, so it must not replace an existing one.
 	stateless := saved.Condition == backupfile.Ended || saved.Condition == backupfile.Poisoned
 	if stateless {
@@ -151,7 +201,7 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 		from = p.svc.Images.Retained(saved)
 	}
 
-	was, standing, err := p.presence(ctx, saved.Address, from)
+	was, standing, err := p.assess(ctx, saved.Address, from)
 
 	switch {
 	case err != nil:
@@ -177,6 +227,8 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 
 	if !p.options.DryRun {
 		t.current, err = p.stage(ctx, saved, step)
+	} else if was == operator.Present && p.overwrite == operator.Present {
+		t.reverted, err = p.svc.differs(ctx, saved)
 	}
 
 	if errors.Is(err, segue.ErrRefused) { // the process was created or written after its presence was checked
@@ -218,29 +270,36 @@ func (p *partial) stage(ctx context.Context, saved backupfile.Process, q operato
 	return currentMessages(pending), nil
 }
 
-// presence asks the owner whether a process is lost, absent or present, and how it compares with the saved process, if that
+// assess asks the owner whether a process is lost, absent or present, and how it compares with the saved process, if that
 // has a provenance. If saved is nil while only lost processes are restored and the shard has no losses, it returns Present
 // without asking.
-func (p *partial) presence(
+func (p *partial) assess(
 	ctx context.Context, addr segue.Address, saved *image.Provenance,
 ) (was operator.Presence, standing image.Standing, err error) {
-	if saved == nil && p.selection.overwrite == operator.Lost && !p.losses.include(segue.ShardOf(addr, p.svc.Cluster.Shards())) {
+	if saved == nil && p.overwrite == operator.Lost && !p.losses.include(segue.ShardOf(addr, p.svc.Cluster.Shards())) {
 		return operator.Present, image.UpToDate, nil
 	}
 
+	a, err := p.svc.presence(ctx, addr)
+	if err != nil {
+		return was, standing, err
+	}
+
+	return cmp.Or(a.Presence, operator.Absent), p.svc.standing(addr, a, saved), nil
+}
+
+// presence returns the answer of a process to a Staging query, even if the process is lost.
+func (s *Service) presence(ctx context.Context, addr segue.Address) (a *operator.BackupReply, err error) {
 	err = retry(ctx, func(ctx context.Context) error {
-		a, err := p.svc.query(ctx, addr, &operator.BackupQuery{Staging: true})
-		if err == nil {
-			was, standing = cmp.Or(a.Presence, operator.Absent), p.svc.standing(addr, a, saved)
-		}
+		a, err = s.query(ctx, addr, &operator.BackupQuery{Staging: true})
 
 		return err
 	})
 	if errors.Is(err, segue.ErrProcessLost) {
-		return operator.Lost, image.UpToDate, nil
+		return &operator.BackupReply{Presence: operator.Lost}, nil
 	}
 
-	return was, standing, err
+	return a, err
 }
 
 // Compare asks the owner of a process, once, how it compares with its state in a retained copy.
@@ -376,29 +435,6 @@ func (s *Service) endQuarantine(ctx context.Context, addr segue.Address) error {
 	}
 
 	return nil
-}
-
-func (p *partial) result() *admin.PartialRestore {
-	result := &admin.PartialRestore{Kept: p.kept}
-
-	slices.Sort(p.conflicts)
-	result.Conflicts = admin.RestoredProcesses{Count: uint64(len(p.conflicts)), Processes: p.conflicts[:min(len(p.conflicts), maxListed)]}
-
-	for _, addr := range slices.SortedFunc(maps.Keys(p.taken), func(a, b segue.Address) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key))
-	}) {
-		list := &result.Recreated
-		if p.taken[addr].was == operator.Present {
-			list = &result.Replaced
-		}
-
-		list.Count++
-		if list.Count <= maxListed {
-			list.Processes = append(list.Processes, addr.String())
-		}
-	}
-
-	return result
 }
 
 // firstError returns the first of errs that is not nil.

@@ -18,7 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
-const newClusterAdvice = "select processes with --lost, --missing, --key, --prefix or --kind, " +
+const newClusterAdvice = "select processes with --lost, --missing, --key, --prefix, --kind or --all, " +
 	"or restore into a new cluster whose nodes start with empty data directories and stores"
 
 // A restore is one pass over a backup. It first stages all processes, and then releases them, which lets them run.
@@ -97,6 +97,10 @@ func (r *restore) chooseTimers(ctx context.Context) error {
 
 // whole restores all processes into an empty cluster.
 func (r *restore) whole(ctx context.Context, released func(uint64)) error {
+	if !r.in.Header.Scope.All() {
+		return fmt.Errorf("the backup has only the processes that a restore had selected; use --all to restore those: %w", segue.ErrRefused)
+	}
+
 	if lossy := len(r.in.Header.Losses); lossy > 0 && !r.options.AcceptLosses {
 		return fmt.Errorf("the backup lacks the lost processes of %d shards, which would start empty; "+
 			"use an earlier backup, or allow that with --accept-losses: %w", lossy, segue.ErrRefused)

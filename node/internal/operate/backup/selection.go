@@ -7,15 +7,15 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
 // A selection matches the processes of a backup. Without patterns it matches all.
 type selection struct {
-	keys      map[segue.Address]bool // selected addresses; true once found in the backup
-	prefixes  []prefix               // a whole kind is selected by an empty prefix
-	overwrite operator.Presence
+	keys     map[segue.Address]bool // selected addresses; true once found
+	prefixes []prefix               // a whole kind is selected by an empty prefix
 }
 
 type prefix struct {
@@ -24,23 +24,33 @@ type prefix struct {
 	matched bool
 }
 
-func newSelection(o *admin.RestoreSelection, names kind.Names) (*selection, error) {
-	s := &selection{keys: map[segue.Address]bool{}}
-
-	switch o.Only {
-	case admin.RestoreLost:
-		s.overwrite = operator.Lost
-	case admin.RestoreMissing:
-		s.overwrite = operator.Absent
-	case "":
-		s.overwrite = operator.Present
-		if len(o.Keys)+len(o.Prefixes)+len(o.Kinds) == 0 {
-			return nil, fmt.Errorf("the selection is empty; name the keys, prefixes or kinds to replace: %w", segue.ErrBadRequest)
-		}
-	default:
-		return nil, fmt.Errorf("cannot restore only %q processes; use %s or %s: %w",
+// overwriteOf checks the selection of a restore, and returns the highest presence that it replaces.
+func overwriteOf(o *admin.RestoreSelection) (operator.Presence, error) {
+	switch scope := scopeOf(o); {
+	case o.All && !scope.All():
+		return 0, fmt.Errorf("select either all processes, or keys, prefixes and kinds: %w", segue.ErrBadRequest)
+	case o.RemoveCreated && o.Only != "":
+		return 0, fmt.Errorf("a restore of only %s processes discards nothing, so it cannot remove any: %w", o.Only, segue.ErrBadRequest)
+	case o.Only == admin.RestoreLost:
+		return operator.Lost, nil
+	case o.Only == admin.RestoreMissing:
+		return operator.Absent, nil
+	case o.Only != "":
+		return 0, fmt.Errorf("cannot restore only %q processes; use %s or %s: %w",
 			o.Only, admin.RestoreLost, admin.RestoreMissing, segue.ErrBadRequest)
+	case scope.All() && !o.All:
+		return 0, fmt.Errorf("the selection is empty; name the keys, prefixes or kinds to replace, or select all: %w", segue.ErrBadRequest)
 	}
+
+	return operator.Present, nil
+}
+
+func scopeOf(o *admin.RestoreSelection) *backupfile.Scope {
+	return &backupfile.Scope{Keys: o.Keys, Prefixes: o.Prefixes, Kinds: o.Kinds}
+}
+
+func newSelection(o *backupfile.Scope, names kind.Names) (*selection, error) {
+	s := &selection{keys: map[segue.Address]bool{}}
 
 	for _, key := range o.Keys {
 		addr, err := segue.ParseAddress(key)

@@ -50,6 +50,8 @@ type Service struct {
 	Flush func(ctx context.Context) error
 	// Memory reports how many bytes of state this node can hold.
 	Memory interface{ Capacity() uint64 }
+	// Safeguard takes a backup of the processes that a restore is about to replace, and returns its ID.
+	Safeguard func(context.Context, *backupfile.Scope) (string, error)
 	// Staged tracks the staged processes that this node's host reports.
 	Staged StagedSet
 
@@ -174,6 +176,25 @@ func (s *Service) query(ctx context.Context, addr segue.Address, query *operator
 	return operator.DecodeReply[operator.BackupReply](q.Outcome.Reply.Body)
 }
 
+// queryWithin is [Service.query] with a timeout.
+func (s *Service) queryWithin(
+	ctx context.Context, timeout time.Duration, addr segue.Address, query *operator.BackupQuery,
+) (*operator.BackupReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	return s.query(ctx, addr, query)
+}
+
+// fetch returns a saved record. It does not copy one of this node, whose memory was admitted only for the encoding.
+func (s *Service) fetch(ctx context.Context, saved operator.Saved) ([]byte, error) {
+	if record, own := s.Operator.Offers.Take(s.Cluster.ID(), saved.Offer); own {
+		return record, nil
+	}
+
+	return peer.Fetch(ctx, s.Peers, saved.Record, saved.Offer)
+}
+
 // flush returns when every node that has a store has stored all acknowledged turns.
 func (s *Service) flush(ctx context.Context) error {
 	return retry(ctx, func(ctx context.Context) error {
@@ -214,12 +235,16 @@ func (s *Service) detach(ctx context.Context) (context.Context, context.CancelFu
 
 // retry repeats f for as long as it fails temporarily, up to [Patience].
 func retry(ctx context.Context, f func(context.Context) error) error {
+	return retryFor(ctx, Patience, f)
+}
+
+func retryFor(ctx context.Context, patience time.Duration, f func(context.Context) error) error {
 	began := time.Now()
 	backoff := router.Backoff()
 
 	for {
 		err := f(ctx)
-		if err == nil || !temporary(err) || time.Since(began) > Patience {
+		if err == nil || !temporary(err) || time.Since(began) >= patience {
 			return err
 		}
 

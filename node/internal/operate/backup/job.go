@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
+)
+
+const (
+	// briefPatience is how long a job or a comparison waits for one process.
+	briefPatience = 10 * time.Second
+	// A job fails after stallLimit without progress, or once it has waited in vain for more than maxSilent processes.
+	stallLimit = 20 * time.Second
+	maxSilent  = 100
+	// A job has jobLanes requests for copies under way between neighbors, and waits jobSaveTimeout for each.
+	jobLanes       = 2
+	jobSaveTimeout = 3 * time.Second
+)
+
+// UnreadReason is the reason with which a job saves a process that it could not read, as a poisoned one without a state.
+const UnreadReason = "the backup could not read this process"
+
+// A Job is a backup that the cluster takes by itself. Unlike an operator's, it is paced, omits the state of a process that it cannot
+// read, and gives up early.
+type Job struct {
+	ID       string // from [NewJobID]
+	Occasion backupfile.Occasion
+	Scope    backupfile.Scope
+
+	Copied, Unread atomic.Uint64 // processes so far
+
+	steps    atomic.Uint64 // grows with any progress
+	fetching atomic.Int64  // large records under way
+	silent   atomic.Int64  // processes that did not answer
+}
+
+// NewJobID returns an ID that begins with a time. Unlike the ID of an operator's backup, it has a hyphen.
+func NewJobID(now time.Time) string {
+	return now.UTC().Format("20060102-150405-") + strings.ToLower(rand.Text()[:6])
+}
+
+func isJob(id string) bool { return strings.Contains(id, "-") }
+
+// Take writes a backup as [Service.Backup] does.
+func (s *Service) Take(ctx context.Context, job *Job, open func(backupfile.Header) (*backupfile.Writer, error)) error {
+	return s.write(ctx, job, open)
+}
+
+// watch returns an error when a job has stalled, and nil when ctx ends.
+func (j *Job) watch(ctx context.Context) error {
+	for steps, since := j.steps.Load(), time.Now(); clock.Pause(ctx, time.Second); {
+		if now := j.steps.Load(); now != steps || j.fetching.Load() > 0 {
+			steps, since = now, time.Now()
+		} else if time.Since(since) >= stallLimit {
+			return fmt.Errorf("no process was copied for %v: a shard is not served, handlers hang, or the disk stalls", stallLimit)
+		}
+	}
+
+	return nil
+}
+
+// skip saves a process that a job could not read. A restore then neither replaces the process nor lets it start empty.
+func (r *run) skip(addr segue.Address, why error) error {
+	if errors.Is(why, segue.ErrProcessLost) || r.ctx.Err() != nil {
+		return why
+	}
+
+	if temporary(why) && r.job.silent.Add(1) > maxSilent {
+		return fmt.Errorf("like %d other processes, it does not answer (%s)", maxSilent, segue.CodeOf(why))
+	}
+
+	if r.job.Unread.Add(1) <= maxSilent {
+		r.svc.Log.WarnContext(r.ctx, "failed to read a process for a backup", "backup", r.job.ID, "process", addr.String(), "err", why)
+	}
+
+	unread := handoff.Record{Kind: addr.Kind, Codec: handoff.CodecLost, Ext: map[string][]byte{handoff.ExtPoisoned: []byte(UnreadReason)}}
+
+	sealed, err := unread.SealLarge(nil, 0)
+	if err != nil {
+		return err
+	}
+
+	return r.add(backupfile.Process{Address: addr, Condition: backupfile.Poisoned, Record: sealed.Bytes})
+}
