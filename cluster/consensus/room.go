@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"github.com/segue-cluster/segue/internal/file/volume"
 )
 
 const (
@@ -168,8 +170,8 @@ func (d *disk) noticeSpace(err error) {
 		}
 	}
 
-	free, known := freeSpace(filepath.Dir(d.path))
-	low := err != nil || (known && free < LowSpace)
+	free, total := volume.Space(filepath.Dir(d.path))
+	low := err != nil || (total > 0 && free < LowSpace)
 	was := d.room.low
 	d.room.low = low
 

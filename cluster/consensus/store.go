@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/file/volume"
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
@@ -188,7 +189,9 @@ func (s *Store) Free() (bytes uint64, known bool) {
 		return 0, false
 	}
 
-	return freeSpace(filepath.Dir(s.disk.path))
+	free, total := volume.Space(filepath.Dir(s.disk.path))
+
+	return uint64(free), total > 0
 }
 
 // Lost reports whether the data directory was removed or replaced. The store keeps using its

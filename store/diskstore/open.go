@@ -16,6 +16,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/segue-cluster/segue/internal/file/flock"
+	"github.com/segue-cluster/segue/internal/file/volume"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -65,7 +66,7 @@ func Open(path string, opts Options) (*Store, error) {
 		return nil, classify(path, err)
 	}
 
-	s.space.volume = func() (free, total int64) { return volumeOf(path) }
+	s.space.volume = func() (free, total int64) { return volume.Space(path) }
 	s.committed()
 	s.MeasureSpace()
 

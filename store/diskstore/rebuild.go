@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/segue-cluster/segue/internal/file/flock"
+	"github.com/segue-cluster/segue/internal/file/volume"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -162,7 +163,7 @@ func (r *rebuild) run(ctx context.Context, mark Marker) (err error) {
 	}
 
 	if info, err := os.Stat(r.path); err == nil { // a failed attempt would fill the volume
-		if room, total := volumeOf(r.path); total > 0 && room < info.Size() {
+		if room, total := volume.Space(r.path); total > 0 && room < info.Size() {
 			return fmt.Errorf("%w: a rebuild needs %d free bytes", syscall.ENOSPC, info.Size())
 		}
 	}

@@ -7,9 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
-	"math"
-	"os"
 	"slices"
 	"strings"
 
@@ -22,10 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
-const (
-	maxRead     = 256 << 10 // bytes of a file in each response but the last; part of the wire format
-	readsAtOnce = 4
-)
+const readsAtOnce = 4
 
 // The bodies of [OpRetained]. They are part of the wire format.
 type (
@@ -63,7 +57,9 @@ func (s *Service) Serve(_ context.Context, q *Request) (*Response, error) {
 		case q.Discard:
 			return &a, s.remove(&f, disposal.Judge(disposal.Evidence{Consented: true}))
 		default:
-			return readAt(f.Path, q.Offset)
+			b, err := bulk.ReadPart(f.Path, q.Offset)
+
+			return &Response{Bytes: b}, err
 		}
 	}
 
@@ -72,18 +68,6 @@ func (s *Service) Serve(_ context.Context, q *Request) (*Response, error) {
 	}
 
 	return &a, nil
-}
-
-func readAt(path string, offset int64) (*Response, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-
-	b, err := io.ReadAll(io.NewSectionReader(f, offset, maxRead))
-
-	return &Response{Bytes: b}, err
 }
 
 func (s *Service) ask(ctx context.Context, node segue.NodeID, q *Request) (*Response, error) {
@@ -233,17 +217,22 @@ func (s *Service) FetchCopy(ctx context.Context, id string, open func(backupfile
 	seen := map[segue.Address]bool{}
 
 	for _, next := range passes(c.files) {
-		read, stop := iter.Pull2(bulk.Ahead(ctx, math.MaxInt, readsAtOnce, func(ctx context.Context, i int) (*Response, error) {
-			return s.ask(ctx, c.NodeID, &Request{Path: next.path, Offset: int64(i) * maxRead})
-		}))
+		in := bulk.OpenRemote(ctx, readsAtOnce, func(ctx context.Context, offset int64) ([]byte, error) {
+			a, err := s.ask(ctx, c.NodeID, &Request{Path: next.path, Offset: offset})
+			if err != nil {
+				return nil, err
+			}
+
+			return a.Bytes, nil
+		})
 
 		later := func(addr segue.Address) bool {
 			return slices.Contains(next.later, segue.ShardOf(addr, s.Cluster.Shards()))
 		}
 
-		err := merge(out, &remoteFile{read: read}, seen, later)
+		err := merge(out, in, seen, later)
 
-		stop()
+		in.Close()
 
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", next.path, c.Node, err)
@@ -271,31 +260,4 @@ func merge(out *backupfile.Writer, in io.Reader, seen map[segue.Address]bool, la
 	}
 
 	return nil
-}
-
-// A remoteFile reads a file of another node.
-type remoteFile struct {
-	read func() (*Response, error, bool)
-	rest []byte
-}
-
-// Read implements [io.Reader].
-func (f *remoteFile) Read(b []byte) (int, error) {
-	if len(f.rest) == 0 {
-		a, err, _ := f.read()
-		if err != nil {
-			return 0, err
-		}
-
-		if len(a.Bytes) == 0 {
-			return 0, io.EOF
-		}
-
-		f.rest = a.Bytes
-	}
-
-	n := copy(b, f.rest)
-	f.rest = f.rest[n:]
-
-	return n, nil
 }

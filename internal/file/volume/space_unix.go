@@ -1,11 +1,11 @@
 //go:build linux || darwin
 
-package diskstore
+package volume
 
 import "syscall"
 
-// volumeOf returns the free and total bytes of a file's volume, or zeros if they are unknown.
-func volumeOf(path string) (free, total int64) {
+// Space returns the free and total bytes of a file's volume, or zeros if they are unknown.
+func Space(path string) (free, total int64) {
 	var st syscall.Statfs_t
 
 	err := syscall.Statfs(path, &st)

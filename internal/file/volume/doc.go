@@ -1,0 +1,2 @@
+// Package volume measures the free space of a file system.
+package volume
