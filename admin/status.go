@@ -53,6 +53,8 @@ type Status struct {
 	Trouble TroubleCounts `json:"trouble,omitzero"`
 	// Store is absent if the cluster formed without durability.
 	Store *StoreOrigin `json:"store,omitempty"`
+	// Backups is absent unless the cluster takes its own backups. It is up to 30 s old.
+	Backups *BackupStatus `json:"backups,omitempty"`
 }
 
 // StoreOrigin says what a durable cluster found in its store when it formed.

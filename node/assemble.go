@@ -215,6 +215,7 @@ func (n *Node) operateConfig() *operate.Config {
 		Ephemeral:      n.cfg.EphemeralDataDir,
 		Checkpoint:     n.cfg.Checkpoint,
 		CheckpointDir:  n.cfg.checkpointDir(),
+		Backups:        n.cfg.backupPolicy(),
 		Protection:     n.cfg.protection(),
 		Sync:           syncOf(&n.cfg),
 		Trace:          n.trace,

@@ -140,6 +140,8 @@ type Config struct {
 	// EphemeralDataDir declares that DataDir is deleted with the node's pod or container. Once the node is fenced, its
 	// shards then resume from any other copy instead of waiting for it, and at a stop it prefers any host to its own disk.
 	EphemeralDataDir bool
+	// Backups configures the backups that the cluster takes by itself.
+	Backups BackupPolicy
 	// CookieFile is the path of the cluster's shared secret. It or Cookie is required.
 	CookieFile string
 	// Cookie is the secret itself. Unlike CookieFile, it cannot be rotated while the node runs.

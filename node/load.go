@@ -167,8 +167,9 @@ func newSettings() *settings {
 	f.BoolVar(&c.Checkpoint, "checkpoint", false, "save state to --data-dir when the whole cluster stops")
 	f.IntVar(&c.Mirrors, "mirrors", 0, "`number` of mirrors for kinds that set none and are not in a shared store: 0 or 1 (default: 0)")
 	f.BoolVar(&c.production, "production", false,
-		"default to mirrors, checkpoints, and automatic rollouts with traffic and all gates; refuse unsafe settings")
+		"default to mirrors, checkpoints, backups, and automatic rollouts with traffic and all gates; refuse unsafe settings")
 	durabilityFlags(c, f)
+	backupFlags(&c.Backups, f)
 	f.BoolVar(&c.PackIdle, "pack-idle", false, "encode idle states even without memory pressure; their slices lose spare capacity")
 	f.BoolVar(&c.NoCPUAdmission, "no-cpu-admission", false, "start every turn at once, even if busy handlers then cost the node its lease")
 	f.StringVar(&c.CookieFile, "cookie-file", "", "`file` with the cluster's secret, from: segue cookie gen FILE; or set SEGUE_COOKIE")

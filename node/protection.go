@@ -16,6 +16,7 @@ func (c Config) protection() forecast.Protection {
 		AsyncBound:  policy.Bound,
 		AutoRollout: c.AutoRollout,
 		Unversioned: releasename.Version(c.Release) == unversioned,
+		Backups:     c.backupPolicy().Keep > 0,
 		Bakes:       c.Rollout.Bake != NoBake,
 	}
 

@@ -13,7 +13,7 @@ func (c Config) inRehearsal() Config {
 
 	l := c.loaded
 	c.Store, c.RequireSharedStore = nil, false
-	c.DataDir = l.DataDir
+	c.DataDir, c.Backups = l.DataDir, BackupPolicy{Off: true}
 	c.Cookie, c.CookieFile = l.Cookie, l.CookieFile
 	c.AdminToken, c.AdminReadToken = l.AdminToken, l.AdminReadToken
 	c.GatewayToken, c.GatewayKindTokens = l.GatewayToken, l.GatewayKindTokens

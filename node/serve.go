@@ -143,7 +143,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(n.operate.API, n.log),
 			Limited: n.cfg.limitedAdminTokens(), Announce: n.operate.API.Announce,
 			Streams: n.calls.Gateway, Closing: n.closing, Memory: n.core.Memory.Requests,
-			Backups: n.operate.Backups, Copies: n.storage.Retainer,
+			Backups: n.operate.Backups, Archive: n.operate.Archive, Copies: n.storage.Retainer,
 		})
 		all[n.http.admin] = n.http.operators
 	}

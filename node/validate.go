@@ -30,7 +30,7 @@ import (
 func (c Config) Validate() error {
 	c = c.withDefaults()
 
-	errs := append([]error{c.validName(), c.validProduction(), c.validChangedRoutes()}, c.settingsErrors()...)
+	errs := append([]error{c.validName(), c.validProduction(), c.validBackups(), c.validChangedRoutes()}, c.settingsErrors()...)
 
 	return errors.Join(append(errs, c.validSecrets(), validDefinitions(c.Kinds), c.validLock())...)
 }

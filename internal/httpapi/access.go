@@ -73,7 +73,7 @@ func (r route) viewable() bool {
 	switch r.id {
 	case "getStatus", "getVersion", "listVersions", "countStoredVersions", "listOwners", "listEvents", "listMembers",
 		"planRollout", "listRollouts", "getRollout",
-		"listQuarantined", "locateProcess", "listDeadLetters", "listLosses", "listCopies",
+		"listQuarantined", "locateProcess", "listDeadLetters", "listLosses", "listCopies", "listBackups",
 		"getRaft", "getCookies", "getTrouble", "getTop", "getForecast":
 		return true
 	}

@@ -50,6 +50,8 @@ type Options struct {
 
 	// Backups serves the backup and restore paths of [Admin]. If it is nil, they answer as unknown paths.
 	Backups Backups
+	// Archive serves the paths of the backups that the cluster keeps. If it is nil, they answer as unknown paths.
+	Archive Archive
 
 	// Copies serves the paths of retained copies in [Admin]. If it is nil, they answer as unknown paths.
 	Copies Copies

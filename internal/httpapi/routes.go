@@ -12,7 +12,7 @@ import (
 // routes lists the operations of the admin API. The tests in test/external/openapi call each one, and need a
 // sample request for any operation that requires a body or query parameters.
 func (a *adminHandler) routes() []route {
-	return slices.Concat(a.clusterRoutes(), a.rolloutRoutes(), a.processRoutes(), a.recoveryRoutes())
+	return slices.Concat(a.clusterRoutes(), a.rolloutRoutes(), a.processRoutes(), a.recoveryRoutes(), a.archiveRoutes())
 }
 
 func (a *adminHandler) clusterRoutes() []route {

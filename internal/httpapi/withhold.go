@@ -20,7 +20,8 @@ type Masker interface {
 // own masking.
 func (r route) reports() bool {
 	return r.viewable() || strings.HasPrefix(r.path, "/v1/rollouts") || strings.HasPrefix(r.path, "/v1/members") ||
-		strings.HasPrefix(r.path, "/v1/dead-letters") || r.path == "/v1/rehearsals" || r.path == "/v1/restores"
+		strings.HasPrefix(r.path, "/v1/dead-letters") || r.path == "/v1/rehearsals" || r.path == "/v1/restores" ||
+		r.path == "/v1/backups/restore"
 }
 
 // withholdPanics removes the texts of panics from a report or an error, unless the caller may see them.

@@ -138,6 +138,7 @@ func samples() []sample {
 		sampleOf("resumed", "resumed/{inc}", notes.Resumed.Of(15), notes.Resumption{3: {Epoch: 9, Writes: 2}, 70: {Epoch: 300, Writes: 1}}),
 		sampleOf("unserved", "unserved/{inc}", notes.Unserved.Of(15), notes.Marker{}),
 		sampleOf("overdue", "overdue/{inc}", notes.Overdue.Of(15), true),
+		sampleOf("backups", "backups", notes.Backups, notes.BackupOutcome{Rollout: 3, To: "1.1.0", At: 1700000000000, Failure: "no room"}),
 		sampleOf("ephemeral", "ephemeral/{inc}", notes.Ephemeral.Of(15), notes.Marker{}),
 		sampleOf("failover", "failover/{inc}", notes.Failover.Of(15), notes.FailoverTimes{Setting: 2 * time.Second, Wait: 5 * time.Second}),
 		operatorSample(),

@@ -74,6 +74,11 @@ var (
 	Webhook = single(declare(
 		Spec{Key: "webhook", Owner: "hooks", Versioning: EveryWrite, Eviction: Never}, jsonCodec[WebhookCursor]()))
 
+	// Backups holds the outcome of the latest backup that the cluster took by itself. Each write makes the nodes list their backups.
+	// Segue 0.6.0 ignores it.
+	Backups = single(declare(
+		Spec{Key: "backups", Owner: "archive", Versioning: EveryWrite, Eviction: Never}, jsonCodec[BackupOutcome]()))
+
 	// Build holds the name and the schema digest of the release that is in service.
 	Build = single(declare(
 		Spec{Key: "build", Owner: "coldstart", Versioning: EveryChange, Eviction: Never}, buildCodec()))

@@ -51,6 +51,14 @@ type WebhookCursor struct {
 	Sending uint64 `json:"sending"`
 }
 
+// A BackupOutcome says when a backup ended, and whether it failed.
+type BackupOutcome struct {
+	Rollout segue.Revision `json:"rollout,omitempty"` // the rollout that it was to precede
+	To      string         `json:"to,omitempty"`      // the release of that rollout
+	At      int64          `json:"at"`                // Unix milliseconds
+	Failure string         `json:"failure,omitempty"`
+}
+
 // A BuildID is a digest of a release's schemas, a space, and its name. Shared stores hold the same text.
 type BuildID string
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/operate/api"
+	"github.com/segue-cluster/segue/node/internal/operate/archive"
 	"github.com/segue-cluster/segue/node/internal/operate/backup"
 	"github.com/segue-cluster/segue/node/internal/operate/collector"
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
@@ -41,6 +41,7 @@ type Config struct {
 	// Checkpoint is set if a stop of all nodes keeps their state. CheckpointDir is "" if no kind needs a checkpoint for that.
 	Checkpoint    bool
 	CheckpointDir string
+	Backups       archive.Policy
 	// Protection is the part of the node's answer to [api.OpProtection] that follows from its settings.
 	Protection forecast.Protection
 	// Sync syncs the disk of the data directory, to measure it. It is nil if there is none.
@@ -66,6 +67,7 @@ type Below struct {
 type Subsystem struct {
 	API     *api.Backend
 	Backups *backup.Service
+	Archive *archive.Keeper
 	Health  *health.Checker
 	Plane   *dataplane.Plane
 	Drainer *shutdown.Drainer
@@ -79,7 +81,9 @@ func New(cfg *Config, b Below) *Subsystem {
 	c := b.Core
 
 	s := &Subsystem{cfg: cfg, below: b, Backups: newBackups(b)}
+	s.Archive = newArchive(cfg.Backups, c, s.Backups)
 	s.Plane, s.Drainer = newDataPlane(cfg, b)
+	s.Drainer.HandOverBackups = s.Archive.HandOver
 	s.Health = &health.Checker{
 		Cluster:   c.Cluster,
 		Kinds:     c.Kinds.Kinds,
@@ -107,6 +111,7 @@ func New(cfg *Config, b Below) *Subsystem {
 	c.AddLoop(s.Drainer.Declare)
 
 	s.API = newAPI(b, rewriter, unblocker, monitor, newSlowness(cfg, c))
+	s.API.Archive = s.Archive
 	s.Plane.Witness = newWitness(b, s.API.Slowness)
 	b.Release.Connect(s.API, unblocker.Explain, s.Health.FitForTrial)
 
@@ -134,9 +139,6 @@ func newBackups(b Below) *backup.Service {
 		Expected:   b.Release.Preflight.Expected,
 		Flush:      b.Storage.Flush,
 		Memory:     c.Memory,
-		Safeguard: func(context.Context, *backupfile.Scope) (string, error) {
-			return "", errors.New("the cluster keeps no backups")
-		},
 	}
 
 	b.Calls.Outbox.Barrier = backups.Barrier.Deliver
@@ -146,6 +148,19 @@ func newBackups(b Below) *backup.Service {
 	backup.OpBackup.HandleFrom(c.Mux, backups.Serve)
 
 	return backups
+}
+
+func newArchive(policy archive.Policy, c *core.Subsystem, backups *backup.Service) *archive.Keeper {
+	keeper := archive.New(archive.Config{
+		Policy: policy, Cluster: c.Cluster, Lifecycle: c.Lifecycle, Peers: c.Peers, Backups: backups, Log: c.Log,
+	})
+	backups.Safeguard = keeper.BeforeRestore
+
+	archive.OpArchive.Handle(c.Mux, keeper.Serve)
+	c.Metrics.Registry.MustRegister(collector.Backups(keeper.Status))
+	c.AddPassiveLoop(keeper.Run)
+
+	return keeper
 }
 
 func newRewriter(b Below) *rewrite.Service {

@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
+	"github.com/segue-cluster/segue/node/internal/operate/archive"
 	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/operate/unblock"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -50,6 +51,7 @@ type Backend struct {
 	Answers   *preflight.AnswersGate
 	Gates     *gates.Evaluator
 	Hooks     *hooks.Service
+	Archive   *archive.Keeper
 	Unblock   *unblock.Service
 	Slowness  *slowness.Monitor
 	Jobs      job.Runner
@@ -60,6 +62,7 @@ type Backend struct {
 
 	announced peer.Announcements[turnstats.FaultCounts]
 	checks    job.Set[string, struct{}]
+	backups   job.Set[string, string]
 	plans     job.Set[string, admin.Plan]
 }
 

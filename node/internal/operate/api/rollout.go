@@ -261,13 +261,14 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 	return b.start(ctx, req, notes.ChosenShards{})
 }
 
-// start evaluates the gate "answers", runs the before_move hook and starts a rollout.
+// start evaluates the gate "answers", runs the before_move hook, takes a backup and starts a rollout.
 func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.ChosenShards, restart ...string) (admin.Rollout, error) {
 	var (
 		cmd         ownership.RolloutStart
 		known, next segue.Revision
 		ordering    notes.Ordering
 		failure     string
+		noBackup    string
 		err         error
 	)
 
@@ -289,6 +290,10 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 
 	if err == nil && known == 0 && failure == "" {
 		failure, err = b.Hooks.Prepare(ctx, next, &cmd)
+	}
+
+	if err == nil && known == 0 && failure == "" && req.Undoes == 0 { // an undo is urgent, and its release is known to work
+		noBackup, err = b.backUpBefore(ctx, next, req.To)
 	}
 
 	if err == nil && known == 0 && failure == "" {
@@ -318,6 +323,10 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 
 	r, err := b.rollout(ctx, revision, func(*ownership.Rollout) bool { return true })
 	r.Warnings = b.Preflight.Warnings(ctx, r.From, r.To)
+
+	if noBackup != "" {
+		r.Warnings = append(r.Warnings, "no backup was taken before this rollout: "+noBackup)
+	}
 
 	if a := r.Ledger.Answers; a != nil && a.Verdict == admin.AnswersNoData {
 		r.Warnings = append(r.Warnings, "gate answers: "+a.Summary)

@@ -55,6 +55,7 @@ func (b *Backend) Status() admin.Status {
 		}
 	})
 	b.explainWait(s.Rollout)
+	s.Backups = b.Archive.Status()
 
 	if !formed && b.Cluster.Belongs() {
 		s.Health, s.Reasons = admin.Unavailable, []string{headless(&s)}

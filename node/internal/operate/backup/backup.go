@@ -61,18 +61,22 @@ type shardRun struct {
 
 // Backup implements [httpapi.Backups].
 func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) error {
-	return s.write(ctx, nil, open)
+	return s.Take(ctx, nil, func(_ context.Context, h backupfile.Header) (*backupfile.Writer, error) { return open(h) })
 }
 
-// write waits until a backup can begin, and writes it. Every backup waits for a job, and a job waits a while for an operator's backup.
-func (s *Service) write(ctx context.Context, job *Job, open func(backupfile.Header) (*backupfile.Writer, error)) error {
+// An Opener returns the writer of a backup. The context ends when the backup does.
+type Opener func(context.Context, backupfile.Header) (*backupfile.Writer, error)
+
+// Take waits until a backup can begin, and writes it. The job is nil for an operator's backup. Every backup waits for a job, and
+// a job waits a while for an operator's backup.
+func (s *Service) Take(ctx context.Context, job *Job, open Opener) error {
 	for began := time.Now(); ; {
 		opened := false
 
-		err := s.attempt(ctx, job, func(h backupfile.Header) (*backupfile.Writer, error) {
+		err := s.attempt(ctx, job, func(ctx context.Context, h backupfile.Header) (*backupfile.Writer, error) {
 			opened = true
 
-			return open(h)
+			return open(ctx, h)
 		})
 
 		waits := errors.Is(err, segue.ErrBusy) || (job != nil && time.Since(began) < Patience)
@@ -86,7 +90,7 @@ func (s *Service) write(ctx context.Context, job *Job, open func(backupfile.Head
 	}
 }
 
-func (s *Service) attempt(ctx context.Context, job *Job, open func(backupfile.Header) (*backupfile.Writer, error)) error {
+func (s *Service) attempt(ctx context.Context, job *Job, open Opener) error {
 	var watchdog sync.WaitGroup
 	defer watchdog.Wait()
 
@@ -151,6 +155,7 @@ func (r *run) prepare() (header backupfile.Header, err error) {
 
 	if r.job != nil {
 		header.ID, header.Occasion, header.Scope = r.job.ID, r.job.Occasion, r.job.Scope
+		r.job.Expected.Store(header.Expected)
 	}
 
 	r.cut, r.shards = newCut(s, header.ID), make([]shardRun, s.Cluster.Shards())
@@ -160,7 +165,7 @@ func (r *run) prepare() (header backupfile.Header, err error) {
 }
 
 // write raises the barriers, and writes all processes.
-func (r *run) write(header backupfile.Header, open func(backupfile.Header) (*backupfile.Writer, error)) (err error) {
+func (r *run) write(header backupfile.Header, open Opener) (err error) {
 	s := r.svc
 
 	if err := r.cut.confirm(r.ctx); err != nil {
@@ -169,7 +174,7 @@ func (r *run) write(header backupfile.Header, open func(backupfile.Header) (*bac
 
 	r.began, header.Started = time.Now(), s.Lifecycle.Time().UTC()
 
-	r.out, err = open(header)
+	r.out, err = open(r.ctx, header)
 	if err != nil {
 		return err
 	}

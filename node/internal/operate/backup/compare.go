@@ -89,8 +89,8 @@ func (s *Service) Diff(ctx context.Context, in *backupfile.Reader, q *admin.Diff
 	return firstError(err, selected.unmatched())
 }
 
-// FieldName returns the name by which operators select a field that differs.
-func FieldName(kind string, field *statejson.Change) string {
+// fieldName returns the name by which operators select a field that differs.
+func fieldName(kind string, field *statejson.Change) string {
 	return strings.TrimSuffix(kind+field.Path, ".")
 }
 
@@ -104,7 +104,7 @@ func mayHave(kind string, fields []string) bool {
 
 func (d *Difference) differsIn(fields []string) bool {
 	return slices.ContainsFunc(d.Fields, func(c statejson.Change) bool {
-		return slices.ContainsFunc(fields, func(field string) bool { return within(FieldName(d.Process.Kind, &c), field) })
+		return slices.ContainsFunc(fields, func(field string) bool { return within(fieldName(d.Process.Kind, &c), field) })
 	})
 }
 

@@ -26,8 +26,8 @@ const (
 	jobSaveTimeout = 3 * time.Second
 )
 
-// UnreadReason is the reason with which a job saves a process that it could not read, as a poisoned one without a state.
-const UnreadReason = "the backup could not read this process"
+// unreadReason is the reason with which a job saves a process that it could not read, as a poisoned one without a state.
+const unreadReason = "the backup could not read this process"
 
 // A Job is a backup that the cluster takes by itself. Unlike an operator's, it is paced, omits the state of a process that it cannot
 // read, and gives up early.
@@ -36,6 +36,7 @@ type Job struct {
 	Occasion backupfile.Occasion
 	Scope    backupfile.Scope
 
+	Expected       atomic.Uint64 // processes in the cluster, once the job has begun
 	Copied, Unread atomic.Uint64 // processes so far
 
 	steps    atomic.Uint64 // grows with any progress
@@ -49,11 +50,6 @@ func NewJobID(now time.Time) string {
 }
 
 func isJob(id string) bool { return strings.Contains(id, "-") }
-
-// Take writes a backup as [Service.Backup] does.
-func (s *Service) Take(ctx context.Context, job *Job, open func(backupfile.Header) (*backupfile.Writer, error)) error {
-	return s.write(ctx, job, open)
-}
 
 // watch returns an error when a job has stalled, and nil when ctx ends.
 func (j *Job) watch(ctx context.Context) error {
@@ -82,7 +78,7 @@ func (r *run) skip(addr segue.Address, why error) error {
 		r.svc.Log.WarnContext(r.ctx, "failed to read a process for a backup", "backup", r.job.ID, "process", addr.String(), "err", why)
 	}
 
-	unread := handoff.Record{Kind: addr.Kind, Codec: handoff.CodecLost, Ext: map[string][]byte{handoff.ExtPoisoned: []byte(UnreadReason)}}
+	unread := handoff.Record{Kind: addr.Kind, Codec: handoff.CodecLost, Ext: map[string][]byte{handoff.ExtPoisoned: []byte(unreadReason)}}
 
 	sealed, err := unread.SealLarge(nil, 0)
 	if err != nil {

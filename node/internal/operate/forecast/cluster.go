@@ -19,7 +19,8 @@ type Protection struct {
 	AutoRollout bool            `msgpack:"a"`
 	Unversioned bool            `msgpack:"u"` // the next build will have the same version
 	Bakes       bool            `msgpack:"b"`
-	NeedMirror  []segue.ShardID `msgpack:"m"` // owned shards that should have a mirror
+	Backups     bool            `msgpack:"r,omitempty"` // it takes a backup before each rollout
+	NeedMirror  []segue.ShardID `msgpack:"m"`           // owned shards that should have a mirror
 }
 
 // Kind is the protection of one kind.

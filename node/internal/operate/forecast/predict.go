@@ -178,7 +178,12 @@ func (p *placed) clusterCrash() result {
 func (p *placed) badRelease() result {
 	r := p.crashingRelease()
 	if r.loses == admin.LosesNothing || r.loses == admin.LosesRecentWrites {
-		r.why, r.next = cmp.Or(r.why, "if it only crashes")+"; wrong values that it writes stay", cmp.Or(r.next, "segue backup")
+		wrong, remedy := "; wrong values that it writes stay", "segue backup"
+		if settings := p.Owner.Protection; settings != nil && settings.Backups {
+			wrong, remedy = "; a restore undoes wrong values", "segue restore --before-rollout"
+		}
+
+		r.why, r.next = cmp.Or(r.why, "if it only crashes")+wrong, cmp.Or(r.next, remedy)
 	}
 
 	return r

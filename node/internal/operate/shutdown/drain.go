@@ -44,6 +44,8 @@ type Drainer struct {
 	KeepState      bool                  // write a checkpoint when the whole cluster stops
 	NotifyStopping func(context.Context) // called when the drain begins
 	Busy           func() bool           // reports whether the application's server has open requests; nil without one
+	// HandOverBackups waits until other nodes have this node's backups. It returns a function that deletes them here.
+	HandOverBackups func(context.Context) (release func(context.Context))
 
 	evidence disposal.Evidence
 	left     bool
@@ -158,11 +160,24 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		awaitAdoption(ctx, d, dr.DrainTimeout/2)
 	}
 
-	return dr.Cluster.LeaveAfter(ctx, func() {
+	return dr.leave(ctx)
+}
+
+func (dr *Drainer) leave(ctx context.Context) error {
+	release := func(context.Context) {}
+
+	err := dr.Cluster.LeaveAfter(ctx, func() {
 		if dr.Writer != nil {
 			dr.Writer.Retire(ctx)
 		}
+
+		release = dr.HandOverBackups(ctx)
 	})
+	if err == nil {
+		release(ctx)
+	}
+
+	return err
 }
 
 // watchPeerMemory returns errPeersFull once every possible target has been low on memory,

@@ -1,0 +1,186 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+const (
+	// A backup that fails within secondTryWithin is tried once more, on another node if there is one.
+	secondTryWithin = time.Minute
+	// outcomeLasts is how long the outcome of a rollout's backup counts while the start of that rollout is repeated.
+	outcomeLasts = 10 * time.Minute
+	// retryAfter is the longest delay of the scheduled backup that follows a failed one.
+	retryAfter = 15 * time.Minute
+	// A scheduled backup is overdue after two intervals and overdueAfter.
+	overdueAfter = 10 * time.Minute
+)
+
+var errNotKept = errors.New("no node keeps backups; start them with --production or --backup-keep, and a data directory")
+
+// BeforeRollout has a node of a release take a backup before the rollout to that release, unless their backups are off. It returns why
+// that failed, or "". It calls progress with the number of processes so far.
+func (k *Keeper) BeforeRollout(ctx context.Context, revision segue.Revision, to string, progress func(uint64)) (failure string) {
+	last := notes.Backups.Current(k.Cluster).Value
+	if last.Rollout == revision && last.To == to && k.Lifecycle.Time().Sub(time.UnixMilli(last.At)) < outcomeLasts {
+		return last.Failure
+	}
+
+	o := &Order{
+		Key:      fmt.Sprint("rollout ", revision, " ", to),
+		Occasion: backupfile.Occasion{Reason: string(admin.BeforeRollout), Rollout: revision, To: to},
+	}
+
+	_, err := k.take(ctx, o, progress, func(s *survey) []*holder { return s.takers(func(h *holder) bool { return h.Release == to }) })
+	if err == nil || errors.Is(err, errNotKept) {
+		return ""
+	}
+
+	return err.Error()
+}
+
+// BeforeRestore takes a backup of the processes that a restore may replace, and returns its ID.
+func (k *Keeper) BeforeRestore(ctx context.Context, scope *backupfile.Scope) (string, error) {
+	o := &Order{Key: rand.Text(), Occasion: backupfile.Occasion{Reason: string(admin.BeforeRestore)}, Scope: *scope}
+
+	return k.take(ctx, o, func(uint64) {}, func(s *survey) []*holder {
+		self := func(h *holder) bool { return h.Node == k.Cluster.ID() }
+
+		return append(s.takers(self), s.takers(func(h *holder) bool { return !self(h) })...)
+	})
+}
+
+// take has the first of some nodes take a backup, and returns its ID. It reports a failure.
+func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), takers func(*survey) []*holder) (string, error) {
+	began := time.Now()
+
+	candidates := takers(k.survey(ctx))
+	if len(candidates) == 0 {
+		return "", errNotKept
+	}
+
+	result := k.await(ctx, candidates[0], o, progress)
+	if result.Failure != "" && time.Since(began) < secondTryWithin && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil {
+		failed := candidates[0].Node
+		others := slices.DeleteFunc(takers(k.survey(ctx)), func(h *holder) bool { return h.Node == failed })
+
+		again := *o
+		again.Key += " again"
+		result = k.await(ctx, append(others, candidates[0])[0], &again, progress)
+	}
+
+	if result.Failure == "" {
+		return result.Taken, nil
+	}
+
+	if k.overtaken(&o.Occasion) == nil && ctx.Err() == nil { // otherwise another node has gone ahead, or the caller has left
+		k.Log.ErrorContext(ctx, "failed to take a backup", "reason", o.Occasion.Reason, "err", result.Failure)
+		k.record(ctx, o, result)
+	}
+
+	return "", errors.New(result.Failure)
+}
+
+// await repeats an order until it has an outcome.
+func (k *Keeper) await(ctx context.Context, taker *holder, o *Order, progress func(uint64)) Progress {
+	for {
+		a, err := k.ask(ctx, taker.Node, &Request{Take: o})
+
+		switch err = cmp.Or(err, ctx.Err()); {
+		case err != nil:
+			return Progress{Failure: wire.Clip("failed to reach the node that takes it: "+err.Error(), maxFailure)}
+		case a.Progress.Failure != "":
+			return Progress{Failure: taker.Name + ": " + a.Progress.Failure}
+		case a.Progress.Taken != "":
+			return a.Progress
+		}
+
+		progress(a.Progress.Copied)
+	}
+}
+
+// schedule takes a backup whenever one is due, if this node is the most suitable.
+func (k *Keeper) schedule(ctx context.Context) {
+	for clock.Pause(ctx, tick) && !k.Lifecycle.Draining.Load() {
+		if s := k.latest.Load(); s == nil || !k.due(s) || !k.due(k.survey(ctx)) {
+			continue
+		}
+
+		o := &Order{Key: rand.Text(), Occasion: backupfile.Occasion{Reason: string(admin.Scheduled)}}
+		if _, err := k.take(ctx, o, func(uint64) {}, k.schedulers); err != nil { // it has been reported, unless the Raft log is unavailable
+			clock.Pause(ctx, k.retryDelay())
+		}
+	}
+}
+
+func (k *Keeper) retryDelay() time.Duration { return min(cmp.Or(k.Every, retryAfter), retryAfter) }
+
+// schedulers returns the nodes that have the same interval as this one.
+func (k *Keeper) schedulers(s *survey) []*holder {
+	return s.takers(func(h *holder) bool { return h.Every == k.Every })
+}
+
+func (k *Keeper) due(s *survey) bool {
+	if first := k.schedulers(s); len(first) == 0 || first[0].Node != k.Cluster.ID() {
+		return false
+	}
+
+	now, last := k.Lifecycle.Time(), notes.Backups.Current(k.Cluster).Value
+	if since := now.Sub(time.UnixMilli(last.At)); last.Failure != "" {
+		return since >= k.retryDelay()
+	} else if since < k.Every && (len(s.unreachable) > 0 || since < surveyEvery) { // the survey may lack the latest backup
+		return false
+	}
+
+	return k.Every > 0 && now.Sub(s.newest().Started) >= k.Every
+}
+
+// Status summarizes the latest survey. It returns nil if no node takes backups.
+func (k *Keeper) Status() *admin.BackupStatus {
+	s := k.latest.Load()
+	if s == nil {
+		return nil
+	}
+
+	keepers := s.where(func(h *holder) bool { return h.Keeps })
+	if len(keepers) == 0 {
+		return nil
+	}
+
+	var every time.Duration
+	for _, h := range keepers {
+		every = max(every, h.Every)
+	}
+
+	status := &admin.BackupStatus{IntervalMS: every.Milliseconds()}
+
+	if newest := s.newest(); newest.ID != "" {
+		age := max(k.Lifecycle.Time().Sub(newest.Started), time.Millisecond)
+		status.Newest, status.AgeMS, status.Unread = newest.ID, age.Milliseconds(), newest.Unread
+		status.Overdue = every > 0 && age > 2*every+overdueAfter
+	}
+
+	status.Failure = describeFailure(notes.Backups.Current(k.Cluster).Value)
+
+	return status
+}
+
+func describeFailure(o notes.BackupOutcome) string {
+	if o.Rollout == 0 || o.Failure == "" {
+		return o.Failure
+	}
+
+	return fmt.Sprintf("before rollout %d: %s", o.Rollout, o.Failure)
+}

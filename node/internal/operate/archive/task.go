@@ -1,0 +1,231 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/operate/backup"
+)
+
+const (
+	// A rollout or restore waits up to waitLimit for its backup. From projectAfter on, a backup that would take longer is given up.
+	waitLimit, projectAfter = 5 * time.Minute, 30 * time.Second
+	// resultLasts is how long the result of a task is kept for other nodes that wait for it.
+	resultLasts = 10 * time.Second
+	maxFailure  = 500 // bytes
+)
+
+// An Order asks a node to take a backup, and is repeated until that has ended. It is part of the wire format.
+type Order struct {
+	Key      string              `msgpack:"k"` // orders with the same key share a backup
+	Occasion backupfile.Occasion `msgpack:"o"`
+	Scope    backupfile.Scope    `msgpack:"s"`
+}
+
+// Progress answers an [Order]. It is part of the wire format.
+type Progress struct {
+	Copied  uint64 `msgpack:"c"` // processes so far
+	Taken   string `msgpack:"t"` // the ID of the complete backup
+	Failure string `msgpack:"f"`
+}
+
+// A task is a backup that this node takes.
+type task struct {
+	job    backup.Job
+	done   chan struct{}
+	result Progress // final once done is closed
+}
+
+// tasks holds the running and the recent tasks.
+type tasks struct {
+	running sync.WaitGroup
+
+	mu    sync.Mutex // guards the fields below
+	ctx   context.Context
+	byKey map[string]*task // nil once the node stops
+}
+
+func (ts *tasks) open(ctx context.Context) { ts.ctx, ts.byKey = ctx, map[string]*task{} }
+
+func (ts *tasks) close() {
+	ts.mu.Lock()
+	ts.byKey = nil
+	ts.mu.Unlock()
+
+	ts.running.Wait()
+}
+
+// find returns the task of a key, which it starts if necessary. It returns nil if the node has stopped.
+func (ts *tasks) find(key string, run func(context.Context, *task)) *task {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+
+	if t := ts.byKey[key]; t != nil || ts.byKey == nil {
+		return t
+	}
+
+	t := &task{done: make(chan struct{})}
+	ts.byKey[key] = t
+
+	ts.running.Go(func() {
+		run(ts.ctx, t)
+		close(t.done)
+		clock.Pause(ts.ctx, resultLasts)
+
+		ts.mu.Lock()
+		defer ts.mu.Unlock()
+
+		delete(ts.byKey, key)
+	})
+
+	return t
+}
+
+// serveTake waits a moment for the backup of an order.
+func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
+	if k.Keep == 0 {
+		return Progress{}, fmt.Errorf("the node keeps no backups: %w", segue.ErrRefused)
+	}
+
+	t := k.tasks.find(o.Key, func(ctx context.Context, t *task) {
+		t.job.ID, t.job.Occasion, t.job.Scope = backup.NewJobID(k.Lifecycle.Time().Time), o.Occasion, o.Scope
+
+		if err := k.write(ctx, &t.job); err != nil {
+			t.result.Failure = wire.Clip(err.Error(), maxFailure)
+		} else {
+			t.result.Taken = t.job.ID
+
+			k.record(ctx, o, t.result)
+		}
+	})
+	if t == nil {
+		return Progress{}, segue.ErrStopping
+	}
+
+	select {
+	case <-t.done:
+		return t.result, nil
+	case <-time.After(tick):
+	case <-ctx.Done():
+	}
+
+	return Progress{Copied: t.job.Copied.Load()}, nil
+}
+
+// write takes a backup into this node's directory.
+func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
+	var (
+		watcher sync.WaitGroup
+		out     *partial
+		w       *backupfile.Writer
+		f       File
+	)
+
+	defer watcher.Wait()
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
+	watcher.Go(func() { cancel(k.watch(ctx, job)) })
+
+	err := k.Backups.Take(ctx, job, func(ctx context.Context, h backupfile.Header) (_ *backupfile.Writer, err error) {
+		files, _ := k.dir.holdings()
+		f = describe(&h)
+
+		out, err = k.dir.create(ctx, h.ID, k.retention().displaced(files, &f))
+		if err == nil {
+			w, err = backupfile.NewWriter(out, h)
+		}
+
+		return w, err
+	})
+
+	if out != nil {
+		out.ctx = ctx // that of the backup has ended
+		defer out.close()
+	}
+
+	// The backup has caught up with the Raft log after its last copy, so a rollout that is unknown here cannot have written to it.
+	if err := errors.Join(err, k.overtaken(&job.Occasion)); err != nil {
+		return err
+	}
+
+	f.Processes, f.Unread = w.Totals.Processes, job.Unread.Load()
+
+	return out.publish(&f)
+}
+
+// watch returns why a backup must be given up, or nil once ctx ends.
+func (k *Keeper) watch(ctx context.Context, job *backup.Job) error {
+	var copying time.Time
+
+	for began := time.Now(); clock.Pause(ctx, tick); {
+		copied, expected := job.Copied.Load(), job.Expected.Load()
+		if copied == 0 {
+			copying = time.Now()
+		}
+
+		took := time.Since(began)
+		if spent := time.Since(copying); spent >= projectAfter && expected > copied && job.Scope.All() {
+			took += time.Duration(float64(spent) * float64(expected-copied) / float64(copied))
+		}
+
+		switch err := k.overtaken(&job.Occasion); {
+		case err != nil:
+			return err
+		case k.Lifecycle.Draining.Load():
+			return errors.New("the node is stopping")
+		case took > waitLimit && job.Occasion.Reason != string(admin.Scheduled):
+			return fmt.Errorf("it would take longer than %v; set --backup-every to have a recent one", waitLimit)
+		}
+	}
+
+	return nil
+}
+
+// overtaken returns an error if the rollout that a backup must precede has started.
+func (k *Keeper) overtaken(o *backupfile.Occasion) (err error) {
+	k.Cluster.Table(func(t *ownership.Table) {
+		if o.Rollout != 0 && t.NextRevision() > o.Rollout {
+			err = fmt.Errorf("rollout %d has started", o.Rollout)
+		}
+	})
+
+	return err
+}
+
+// record writes the outcome of an order to the Raft log.
+func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	for {
+		note := notes.Backups.Current(k.Cluster)
+
+		next := note.Value // a backup of some processes does not make up for a failed one
+		if result.Failure != "" || o.Scope.All() {
+			next = notes.BackupOutcome{Rollout: o.Occasion.Rollout, To: o.Occasion.To, At: k.Lifecycle.Time().UnixMilli(), Failure: result.Failure}
+		}
+
+		_, err := note.Update(ctx, k.Cluster, next)
+		if err == nil {
+			return
+		}
+
+		if !clock.Pause(ctx, tick/4) {
+			k.Log.WarnContext(ctx, "failed to record the outcome of a backup", "err", err)
+
+			return
+		}
+	}
+}
