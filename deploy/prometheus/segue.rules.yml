@@ -68,6 +68,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not write its checkpoint, so a stop of all nodes may lose state."
           action: "segue status gives the cause; see docs/runbooks/cluster.md#a-checkpoint-would-fail"
+      - alert: SegueBackupFailed
+        expr: max by (job) (segue_backup_failing) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster failed to take a backup, so the writes of a bad release may be impossible to undo."
+          action: "segue backups gives the cause; see docs/runbooks/cluster.md#a-backup-failed"
+      - alert: SegueBackupOverdue
+        expr: max by (job) (segue_backup_age_seconds and segue_backup_overdue == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest backup is {{ $value | humanizeDuration }} old, despite --backup-every."
+          action: "segue backups lists them; see docs/runbooks/cluster.md#a-backup-failed"
       - alert: SegueMembersRelayed
         expr: segue_members_relayed > 0
         for: 10m

@@ -36,8 +36,9 @@ func newDoctor(a *app) *cobra.Command {
 				defer s.PrintGaps(a.Printer) // lists the skipped checks last, so that the output begins with the worst finding
 
 				list := doctor.Diagnose(s)
+				text := doctor.Text(list) + s.BackupText() + "\n" + forecast()
 
-				if err := a.Print(list, func() string { return doctor.Text(list) + "\n" + forecast() }); err != nil || len(list) == 0 {
+				if err := a.Print(list, func() string { return text }); err != nil || len(list) == 0 {
 					return err
 				}
 

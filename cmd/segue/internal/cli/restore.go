@@ -16,61 +16,113 @@ import (
 // shownRestored is how many processes of a list are named, unless the output is wide.
 const shownRestored = 20
 
+const restoreHelp = "Restore from a FILE, or from a backup that the cluster has taken: see \"segue backups\".\n\n" +
+	"Without a selection, load a FILE into an empty cluster of the same or a newer release, with any\n" +
+	"number of shards. Keep clients away until it has finished.\n\n" +
+	"--lost and --missing restore into a running cluster and never discard a write. --key, --prefix and\n" +
+	"--kind narrow them down. On their own, these three, --changed and --all replace the selected processes\n" +
+	"and discard their writes since the backup; --dry-run counts those that lose any. If the cluster takes\n" +
+	"backups, it first saves the selected processes, and the result says how to undo the restore.\n\n" +
+	"With a retained copy, --lost also replaces the processes that resumed from an older copy. It keeps\n" +
+	"those that were written since, and lists them as conflicts.\n\n" +
+	"If a restore is interrupted, run it again. Exits with 3 and changes nothing if the file is damaged, the\n" +
+	"cluster is not empty, a selection matches nothing, or the release cannot read a process."
+
 func newRestore(a *app) *cobra.Command {
 	var (
-		o             admin.RestoreOptions
-		s             admin.RestoreSelection
-		lost, missing bool
+		r                           admin.KeptRestoreRequest
+		lost, missing, acceptLosses bool
 	)
 
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
+		Use:   "restore [FILE]",
 		Short: "Load a backup into an empty cluster, or part of it into a running one",
-		Long: "Without a selection, load a backup into an empty cluster of the same or a newer release, with any\n" +
-			"number of shards. Keep clients away until it has finished.\n\n" +
-			"--lost and --missing restore into a running cluster and never discard a write. --key, --prefix and\n" +
-			"--kind narrow them down. On their own, these three replace the selected processes and discard their\n" +
-			"writes since the backup: check with --dry-run first.\n\n" +
-			"With a retained copy, --lost also replaces the processes that resumed from an older copy. It keeps\n" +
-			"those that were written since, and lists them as conflicts.\n\n" +
-			"If a restore is interrupted, run it again. Exits with 3 and changes nothing if the file is damaged, the\n" +
-			"cluster is not empty, a selection matches nothing, or the release cannot read a process.",
-		Example: "  segue restore monday.segue\n  segue restore --lost monday.segue\n" +
-			"  segue restore --dry-run --key campaign/forest monday.segue",
+		Long:  restoreHelp,
+		Example: "  segue restore --before-rollout 7 --changed account.Limit\n" +
+			"  segue restore --before-rollout 7 --kind order --remove-created --dry-run\n" +
+			"  segue restore monday.segue\n  segue restore --lost monday.segue",
 		GroupID: groupChange,
-		Args:    cobra.ExactArgs(1),
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case lost:
-				s.Only = admin.RestoreLost
+				r.Only = admin.RestoreLost
 			case missing:
-				s.Only = admin.RestoreMissing
+				r.Only = admin.RestoreMissing
 			}
 
-			for i, key := range s.Keys {
-				s.Keys[i] = render.ParseAddress(key)
-			}
+			parseKeys(r.Keys)
 
-			if s.Only != "" || len(s.Keys)+len(s.Prefixes)+len(s.Kinds) > 0 {
-				o.Select = &s
+			o, err := restoreOptions(&r, args)
+			o.AcceptLosses = acceptLosses
+
+			switch {
+			case err != nil:
+				return err
+			case len(args) == 0:
+				return a.restoreKept(cmd.Context(), &r, o)
 			}
 
 			return a.restore(cmd.Context(), args[0], o)
 		},
 	}
+	backupRefFlags(cmd, &r.BackupRef)
+	selectionFlags(cmd, &r.Keys, &r.Prefixes, &r.Kinds, &r.Changed)
+
 	f := cmd.Flags()
-	f.BoolVar(&o.DryRun, "dry-run", false, "make all checks and change nothing")
-	f.BoolVar(&o.ParkUnreadable, "park-unreadable", false, "park the processes that the release cannot read instead of refusing")
-	f.BoolVar(&o.AcceptLosses, "accept-losses", false, "allow a backup that lacks lost processes in an empty cluster")
-	f.StringVar((*string)(&o.Timers), "timers", "", "`when` timers fire: at their original times, or resume with the time they had left")
+	f.BoolVar(&r.DryRun, "dry-run", false, "make all checks and change nothing")
+	f.BoolVar(&r.ParkUnreadable, "park-unreadable", false, "park the processes that the release cannot read instead of refusing")
+	f.BoolVar(&acceptLosses, "accept-losses", false, "allow a backup that lacks lost processes in an empty cluster")
+	f.StringVar((*string)(&r.Timers), "timers", "",
+		"`when` timers fire: original (at their times) or resume (with the time they had left; the default for a FILE)")
 	f.BoolVar(&lost, "lost", false, "restore only processes whose loss has not been accepted")
 	f.BoolVar(&missing, "missing", false, "restore only processes that do not exist, including those that have ended")
-	f.StringArrayVar(&s.Keys, "key", nil, "select the process `KIND/KEY` (repeatable)")
-	f.StringArrayVar(&s.Prefixes, "prefix", nil, "select the processes that start with `KIND/PREFIX` (repeatable)")
-	f.StringArrayVar(&s.Kinds, "kind", nil, "select the processes of `KIND` (repeatable)")
+	f.BoolVar(&r.All, "all", false, "select all processes")
+	f.BoolVar(&r.RemoveCreated, "remove-created", false, "also delete the selected processes that were created since the backup")
 	cmd.MarkFlagsMutuallyExclusive("lost", "missing")
 
 	return cmd
+}
+
+// restoreOptions checks the combination of flags and arguments.
+func restoreOptions(r *admin.KeptRestoreRequest, files []string) (admin.RestoreOptions, error) {
+	o := admin.RestoreOptions{DryRun: r.DryRun, ParkUnreadable: r.ParkUnreadable, Timers: r.Timers}
+
+	if r.Only != "" || r.All || len(r.Keys)+len(r.Prefixes)+len(r.Kinds)+len(r.Changed) > 0 {
+		o.Select = &admin.RestoreSelection{
+			Only: r.Only, Keys: r.Keys, Prefixes: r.Prefixes, Kinds: r.Kinds, All: r.All, RemoveCreated: r.RemoveCreated,
+		}
+	}
+
+	switch kept := r.BackupRef != (admin.BackupRef{}); {
+	case kept == (len(files) > 0):
+		return o, usagef(`name either a FILE, or a backup of the cluster with --before-rollout or --backup; "segue backups" lists those`)
+	case !kept && len(r.Changed) > 0:
+		return o, usagef("--changed needs a backup of the cluster; select the processes of a FILE with --key, --prefix or --kind")
+	case o.Select == nil && (kept || r.RemoveCreated):
+		return o, usagef("select processes with --changed, --key, --prefix, --kind, --all, --missing or --lost")
+	}
+
+	return o, nil
+}
+
+func (a *app) restoreKept(ctx context.Context, request *admin.KeptRestoreRequest, o admin.RestoreOptions) error {
+	return a.withClientFor(ctx, 0, func(ctx context.Context, c *admin.Client) error {
+		progress, hide := a.textProgress()
+		r, err := c.RestoreKept(ctx, *request, progress)
+
+		hide()
+
+		if err == nil {
+			return a.showRestore(r, o, "")
+		}
+
+		if !o.DryRun && !errors.Is(err, segue.ErrRefused) && !errors.Is(err, segue.ErrBadRequest) && !errors.Is(err, segue.ErrUnsupported) {
+			a.Notef("the restore may be incomplete; run the same command again to resume it")
+		}
+
+		return err
+	})
 }
 
 func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) error {
@@ -105,6 +157,10 @@ func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) 
 		return badBackup(path, err)
 	}
 
+	return a.showRestore(r, o, path)
+}
+
+func (a *app) showRestore(r admin.Restore, o admin.RestoreOptions, path string) error {
 	if err := a.Print(r, a.restoreSheet(r, o).String); err != nil {
 		return err
 	}
@@ -112,6 +168,10 @@ func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) 
 	if r.Partial != nil && r.Partial.Conflicts.Count > 0 {
 		a.Notef("the processes in conflict lack writes of this copy, which stays until you resolve them or discard it")
 		a.Nextf("segue restore --key KIND/KEY %s, to prefer the copy and discard the writes since the loss", path)
+	}
+
+	if r.Partial != nil && r.Partial.Undo != "" {
+		a.Nextf("segue restore --backup %s --all --remove-created, to undo this restore", render.Argument(r.Partial.Undo))
 	}
 
 	if r.Partial != nil && !o.DryRun {
@@ -125,7 +185,7 @@ func (a *app) restoreSheet(r admin.Restore, o admin.RestoreOptions) *render.Shee
 	s, result := backupSheet(r.Backup), "restored"
 
 	switch p := r.Partial; {
-	case p != nil && p.Recreated.Count+p.Replaced.Count == 0:
+	case p != nil && p.Recreated.Count+p.Replaced.Count+p.Removed.Count == 0:
 		result = "nothing to restore"
 	case o.DryRun:
 		result = "can be restored; nothing was changed"
@@ -134,18 +194,7 @@ func (a *app) restoreSheet(r admin.Restore, o admin.RestoreOptions) *render.Shee
 	}
 
 	if p := r.Partial; p != nil {
-		replaced := "discarding their writes since the backup"
-		if o.Select != nil && o.Select.Only != "" {
-			replaced = "older than in this copy"
-		}
-
-		a.listRestored(s, "Recreate", "lost or missing", p.Recreated)
-		a.listRestored(s, "Replace", replaced, p.Replaced)
-		s.Line("Keep", "%s", phrase.Count(p.Kept))
-
-		if p.Conflicts.Count > 0 {
-			a.listRestored(s, "Conflict", "kept, although this copy may have writes that they lack", p.Conflicts)
-		}
+		a.listPartial(s, p, o.Select)
 	}
 
 	if r.Unreadable > 0 {
@@ -164,6 +213,34 @@ func (a *app) restoreSheet(r admin.Restore, o admin.RestoreOptions) *render.Shee
 	s.Line("Result", "%s", result)
 
 	return s
+}
+
+func (a *app) listPartial(s *render.Sheet, p *admin.PartialRestore, selected *admin.RestoreSelection) {
+	a.listRestored(s, "Recreate", "lost or missing", p.Recreated)
+
+	switch {
+	case selected != nil && selected.Only != "":
+		a.listRestored(s, "Replace", "older than in this copy", p.Replaced)
+	case p.Reverted == nil:
+		a.listRestored(s, "Replace", "discarding their writes since the backup", p.Replaced)
+	default:
+		s.Line("Replace", "%s", phrase.Count(p.Replaced.Count))
+		a.listRestored(s, "Revert", "which differ from the backup and lose their later writes", *p.Reverted)
+	}
+
+	if p.Removed.Count > 0 {
+		a.listRestored(s, "Remove", "created since the backup", p.Removed)
+	}
+
+	s.Line("Keep", "%s", phrase.Count(p.Kept))
+
+	if p.Conflicts.Count > 0 {
+		a.listRestored(s, "Conflict", "kept, although this copy may have writes that they lack", p.Conflicts)
+	}
+
+	if p.NoUndo != "" {
+		s.Line("No undo", "%s", render.Cell(p.NoUndo))
+	}
 }
 
 func (a *app) listRestored(s *render.Sheet, label, meaning string, list admin.RestoredProcesses) {

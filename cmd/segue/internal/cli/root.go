@@ -52,6 +52,7 @@ func newRoot(a *app) *cobra.Command {
 		newVersions(a),
 		newOwners(a),
 		newLosses(a),
+		newBackups(a),
 		newDeadLetters(a),
 		newProcesses(a),
 		newEvents(a),

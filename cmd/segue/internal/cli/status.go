@@ -85,6 +85,14 @@ func (a *app) statusText(s admin.Status) string {
 		t.Line("Store", "resumed from a former cluster, %s ago", a.Since(origin.Formed))
 	}
 
+	if b := s.Backups; b != nil {
+		t.Line("Backups", "%s", phrase.Backups(b))
+
+		if b.Failure != "" {
+			t.Line("", "the latest one failed: %s", render.Cell(b.Failure))
+		}
+	}
+
 	if ro := s.Rollout; ro != nil {
 		t.Line("Rollout", "%d  %s -> %s  %s  %s  %s ago", ro.Revision, render.Cell(ro.From), render.Cell(ro.To),
 			a.Word(strings.ToUpper(string(ro.Phase))), stageWords(*ro), a.Since(ro.Updated))

@@ -38,7 +38,7 @@ func Diagnose(s *Survey) []Finding {
 	for _, check := range [...]func(s *Survey) []Finding{
 		lostQuorum, healthReasons, waitingRollout, flagged, fullDisks, faultyProcesses, // problems
 		noFaultTolerance, colocatedVoters, colocatedMirrors, leavingVoters, smallerTarget, // risks
-		quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, noSpareMemory,
+		quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, noSpareMemory, backupTrouble,
 	} {
 		list = append(list, check(s)...)
 	}
