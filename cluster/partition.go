@@ -79,7 +79,13 @@ func (c *Cluster) rejoinsSlowly(m *ownership.Member) bool {
 // resignIfUnfit transfers leadership if this leader is partially partitioned, or if it is sick and another voter is known not to be.
 func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	c := w.c
-	if (!partitioned && !c.profiles.sick.Load()) || time.Since(w.handed) <= handOverEvery {
+	if !partitioned && !c.profiles.sick.Load() {
+		w.unhanded = 0
+
+		return
+	}
+
+	if time.Since(w.handed) <= handOverEvery {
 		return
 	}
 
