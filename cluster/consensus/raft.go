@@ -26,11 +26,11 @@ type Raft struct {
 	newer atomic.Pointer[termLeader]
 	ended chan struct{} // closed when Raft has shut down, or has been abandoned
 
-	handover   atomic.Pointer[handover]  // the latest leadership transfer
-	campaigned atomic.Uint64             // the latest term that [Raft.Campaign] tried to end
-	resigned   atomic.Uint64             // the latest term of [Raft.Resign]
-	shielded   atomic.Pointer[time.Time] // see [Raft.shieldElection]
-	retiming   sync.Mutex                // serializes changes of Raft's timeouts
+	handover   atomic.Pointer[handover]    // the latest leadership transfer
+	campaigned atomic.Uint64               // the latest term that [Raft.Campaign] tried to end
+	resigned   atomic.Pointer[resignation] // the latest call of [Raft.Resign]
+	shielded   atomic.Pointer[time.Time]   // see [Raft.shieldElection]
+	retiming   sync.Mutex                  // serializes changes of Raft's timeouts
 
 	// inbox carries requests to raft: those of peers, and the snapshot of a recovery.
 	inbox chan raft.RPC

@@ -12,7 +12,17 @@ import (
 // redialInterval is the interval between attempts to connect to an unreachable follower.
 const redialInterval = 200 * time.Millisecond
 
+// abstainFor is the number of election timeouts for which a leader that has resigned does not campaign. The other voters
+// take up to three to notice its silence. It campaigns afterwards, because its log may be the only one that can win.
+const abstainFor = 5
+
 var errResigns = errors.New("this node is giving up its leadership")
+
+// A resignation says in which term a leader fell silent, and when.
+type resignation struct {
+	term uint64
+	at   time.Time
+}
 
 // An absence says since when the leader of a term has tried to connect to a follower.
 type absence struct {
@@ -33,10 +43,11 @@ type retryTransport struct {
 	away       *sync.Map // see [Raft].away
 	guard      *transferGuard
 	// wanted reports whether this node still replicates to a follower in a term.
-	wanted  func(term uint64, to raft.ServerID) bool
-	resigns func(term uint64) bool // see [Raft.resigns]
-	depose  func(raft.RPC) bool    // see [Raft.depose]
-	inbox   <-chan raft.RPC
+	wanted   func(term uint64, to raft.ServerID) bool
+	resigns  func(term uint64) bool // see [Raft.resigns]
+	abstains func() bool            // see [Raft.abstains]
+	depose   func(raft.RPC) bool    // see [Raft.depose]
+	inbox    <-chan raft.RPC
 }
 
 // Consumer is called by raft.
@@ -63,6 +74,10 @@ func (p *retryTransport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	p.campaigner.closeBefore(args.Term)
+
+	if p.abstains() {
+		return nil // the empty response is a refusal
+	}
 
 	return p.NetworkTransport.RequestPreVote(id, to, args, resp)
 }
@@ -175,12 +190,23 @@ func (r *Raft) wanted(term uint64, to raft.ServerID) bool {
 // [Raft.TransferTo], but needs no working link.
 func (r *Raft) Resign() {
 	if term := r.Term(); r.IsLeader() {
-		r.resigned.Store(term)
+		r.resigned.Store(&resignation{term, time.Now()})
 	}
 }
 
 // resigns reports whether the leader of a term must send nothing more.
-func (r *Raft) resigns(term uint64) bool { return r.resigned.Load() == term || r.stranded(term) }
+func (r *Raft) resigns(term uint64) bool {
+	last := r.resigned.Load()
+
+	return (last != nil && last.term == term) || r.stranded(term)
+}
+
+// abstains reports whether this node has resigned so recently that it must leave an election to the others.
+func (r *Raft) abstains() bool {
+	last := r.resigned.Load()
+
+	return last != nil && time.Since(last.at) < abstainFor*r.cfg.Timing.Election
+}
 
 // stranded reports whether this node has failed for [ioTimeout] to connect to so many voters that it can commit nothing. Its
 // heartbeats may still pass on old connections, and would keep the others from electing a leader that can.

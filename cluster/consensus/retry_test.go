@@ -3,6 +3,7 @@ package consensus_test
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -101,19 +102,45 @@ func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 
 func TestResignedLeaderIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		peers := form(t, newNetwork(), 3)
+		heartbeat := 200 * time.Millisecond // the first node times out before the others, so it would win every election
+		peers := form(t, newNetwork(), 3, func(c *consensus.Config) {
+			c.Timing = consensus.Timing{Heartbeat: heartbeat, Election: time.Second}
+			heartbeat = time.Second
+		})
 		leader := leaderOf(t, peers...)
-		term := leader.Term()
 
 		leader.Resign()
-		time.Sleep(5 * time.Second) // simulated: the leader's lease and an election
+		time.Sleep(5 * time.Second) // covers an election
 
 		next := leaderOf(t, peers...)
-		if next.Term() <= term {
-			t.Errorf("the term is still %d", term)
+		if next == leader {
+			t.Error("the node leads again")
 		}
 
 		propose(t, next, 0, 1)
+		stopAll(t, peers...)
+	})
+}
+
+func TestResignedLeaderReturnsIfNoOtherCanWin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		peers := form(t, n, 3)
+		leader := leaderOf(t, peers...)
+		term := leader.Term()
+		others := slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool { return p == leader })
+
+		n.isolate(others[0].ID())
+		leader.Resign()
+
+		if _, _, err := leader.Propose(t.Context(), []byte("only the leader's log has this")); err == nil {
+			t.Error("an entry was committed after the resignation")
+		}
+
+		if next := leaderOf(t, leader, others[1]); next != leader || next.Term() <= term {
+			t.Errorf("node %s leads in term %d; want node %s after term %d", next.ID(), next.Term(), leader.ID(), term)
+		}
+
 		stopAll(t, peers...)
 	})
 }

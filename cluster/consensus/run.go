@@ -45,7 +45,7 @@ func (r *Raft) Run(ctx context.Context) error {
 
 	node, err := r.start(log, &retryTransport{
 		NetworkTransport: trans, link: l, notifier: h, away: &r.away, guard: &r.guard,
-		wanted: r.wanted, resigns: r.resigns, depose: r.depose, inbox: r.inbox,
+		wanted: r.wanted, resigns: r.resigns, abstains: r.abstains, depose: r.depose, inbox: r.inbox,
 		campaigner: &campaigner{r: r, link: l, trans: trans},
 	})
 	if err != nil {
