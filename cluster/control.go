@@ -43,6 +43,7 @@ const (
 	codeProbeDisk                      // a voter: measure a write to its Raft log
 	codeJoining                        // leader: record that the sender is writing its Join to a slow disk
 	codeMissing                        // any node: report how long gossip has missed a node
+	codeConnects                       // a voter: report whether it can connect to a quorum without the sender
 
 	codeEnd // follows the last opcode, and is never sent
 )
@@ -83,6 +84,7 @@ func (c *Cluster) controlHandlers() map[opcode]handler {
 		opProbeDisk.handledBy(c.disks.serveProbe),
 		opJoining.handledBy(c.serveJoining),
 		opMissing.handledBy(c.serveMissing),
+		opConnects.handledBy(c.serveConnects),
 	} {
 		byCode[h.code] = h
 	}

@@ -60,6 +60,7 @@ func TestControlOnTheWire(t *testing.T) {
 		"disk":        &diskBody{Write: 1},
 		"missing-of":  &missingRequest{Node: id},
 		"missing":     &missingBody{For: 1},
+		"connects":    &connectsBody{Quorum: true},
 		"campaign":    &campaignBody{Term: 1},
 		"rewound":     &rewoundBody{Start: 1, Timeline: spans, Owned: []segue.ShardID{2}},
 		"branch":      &branchReport{Timeline: spans, Joined: true, Leased: true, Addr: "h:1"},

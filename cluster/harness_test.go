@@ -16,6 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -74,6 +75,8 @@ type testbed struct {
 	count   int             // number of machines
 
 	locks map[string]*memnet.Locks // by machine; nil if restarts leave no proof of death
+
+	wrap func(*memnet.Host) gossip.Network // if set, it replaces each node's view of the network
 }
 
 // simulated returns a testbed for a test that runs in [testing/synctest.Test].
@@ -142,6 +145,10 @@ func (b *testbed) newNode(cfg cluster.Config, log io.Writer) (*running, error) {
 
 	r := &running{name: cfg.Name, fatal: make(chan error, 10), done: make(chan error, 1)}
 	r.host, _ = cfg.Network.(*memnet.Host)
+
+	if b.wrap != nil {
+		cfg.Network = b.wrap(r.host)
+	}
 
 	if b.locks != nil {
 		b.locks[cfg.Bind] = cmp.Or(b.locks[cfg.Bind], &memnet.Locks{})

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -51,17 +52,19 @@ func (c *Cluster) lead(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	stop := make(chan struct{})
+	var watching sync.WaitGroup
+	defer watching.Wait()
 
-	go func() {
-		defer close(stop)
+	watching.Go(func() {
 		c.whileLeading(ctx)
 		cancel()
-	}()
-
-	defer func() { <-stop }()
+	})
 
 	term, member := c.raft.Term(), c.Joined()
+	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
+
+	watching.Go(func() { w.stepDownIfUnfit(ctx, term) })
+
 	if !c.applyEarlierTerms(ctx, member) {
 		return
 	}
@@ -82,7 +85,6 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer background.Wait()
 	defer cancel()
 
-	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
 	w.confirmed, w.inquiries = member, newInquiries(ctx, c, &background)
 	tick := time.NewTicker(dutyEvery)
 
@@ -162,7 +164,7 @@ type work struct {
 	fenced   map[segue.NodeID]time.Time // when this leader first saw each node fenced
 	forgot   time.Time                  // the last check for dead members to remove
 	handed   time.Time                  // the last attempt to transfer leadership
-	unhanded int                        // consecutive attempts of a sick leader that failed
+	unhanded atomic.Int32               // consecutive attempts of a sick leader that failed; [work.stepDownIfUnfit] reads it
 
 	inquiries  *inquiries
 	declaredAt uint64 // the table's index when the failover times were last read

@@ -3,11 +3,14 @@ package cluster
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/stepdown"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
 // handOverEvery is the interval between a partially partitioned leader's attempts to transfer leadership.
@@ -15,6 +18,9 @@ const handOverEvery = time.Second
 
 // handOverTries is the number of failed transfers after which a sick leader steps down without a successor.
 const handOverTries = 3
+
+// fitnessEvery is the interval between a leader's checks whether it should step down.
+const fitnessEvery = 200 * time.Millisecond
 
 // partlyPartitioned reports whether this leader receives lease renewals from at most half of the voters. Since it
 // still has a Raft majority, the silent voters cannot all be dead: their requests fail to reach it. It must
@@ -80,7 +86,7 @@ func (c *Cluster) rejoinsSlowly(m *ownership.Member) bool {
 func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	c := w.c
 	if !partitioned && !c.profiles.sick.Load() {
-		w.unhanded = 0
+		w.unhanded.Store(0)
 
 		return
 	}
@@ -108,17 +114,81 @@ func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	w.handed = time.Now()
 
 	if c.handOver(ctx, heirs) || partitioned || 2*len(heirs) <= len(voterIDs(c.raft)) {
-		w.unhanded = 0
+		w.unhanded.Store(0)
 
 		return
 	}
 
 	// Over slow links, no voter catches up within the time of a transfer. The healthy ones are a majority, and can elect without it.
-	w.unhanded++
-	if w.unhanded == handOverTries {
-		c.cfg.Logger.WarnContext(ctx, "this node is sick and cannot transfer leadership; stepping down")
-		c.raft.Resign()
+	w.unhanded.Add(1)
+}
+
+// stepDownIfUnfit ends a leadership that cannot be transferred, if another voter could do better. A leader that cannot
+// connect may still send heartbeats on old connections, which prevent an election. It runs beside the duties, which then wait
+// for commits, and returns when it has stepped down or ctx is done.
+func (w *work) stepDownIfUnfit(ctx context.Context, term uint64) {
+	c, controls := w.c, stepdown.Of(w.c.raft)
+	sick := func() bool { return c.profiles.sick.Load() && w.unhanded.Load() >= handOverTries }
+	unfit := func() bool { return sick() || controls.Stranded(term) }
+
+	for clock.Pause(ctx, fitnessEvery) {
+		if !unfit() {
+			continue
+		}
+
+		if c.canBeReplaced(ctx, sick()) && unfit() {
+			c.cfg.Logger.WarnContext(ctx, "this node cannot lead or transfer leadership; stepping down", "sick", sick())
+			controls.Resign(term)
+
+			return
+		}
+
+		clock.Pause(ctx, handOverEvery)
 	}
+}
+
+// canBeReplaced reports whether another voter can connect to a quorum without this leader. Unless the leader is sick, it must
+// fail the same test: a fault of all nodes may have just ended. Segue 0.6.0 and earlier do not answer, which is no evidence.
+func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+
+	others := slices.DeleteFunc(voterIDs(c.raft), func(id segue.NodeID) bool { return id == c.id })
+	answers := make(chan bool, len(others))
+
+	for _, id := range others {
+		asking.Go(func() {
+			a, err := opConnects.ask(ctx, c, id, &struct{}{})
+			answers <- err == nil && a.Quorum
+		})
+	}
+
+	if !sick && stepdown.Of(c.raft).Connects(ctx, c.id) {
+		return false
+	}
+
+	for range others {
+		if <-answers {
+			return true
+		}
+	}
+
+	return false
+}
+
+// connectsBody answers opConnects. It is part of the wire format.
+type connectsBody struct {
+	Quorum bool `msgpack:"q"`
+}
+
+var opConnects = op[struct{}, connectsBody]{code: codeConnects, decode: ignoreBody}
+
+// serveConnects handles opConnects.
+func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*connectsBody, error) {
+	return &connectsBody{Quorum: stepdown.Of(c.raft).Connects(ctx, leader)}, nil
 }
 
 // handOver transfers leadership to the first of some voters that takes it, and reports whether one did.

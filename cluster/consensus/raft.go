@@ -10,11 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/stepdown"
 )
 
 // A Raft is one node's instance of the replicated log. It is safe for concurrent use before,
 // during and after Run.
 type Raft struct {
+	stepdownHolder
+
 	cfg          Config
 	self         segue.NodeID
 	fsm          *fsm
@@ -28,7 +31,7 @@ type Raft struct {
 
 	handover   atomic.Pointer[handover]    // the latest leadership transfer
 	campaigned atomic.Uint64               // the latest term that [Raft.Campaign] tried to end
-	resigned   atomic.Pointer[resignation] // the latest call of [Raft.Resign]
+	resigned   atomic.Pointer[resignation] // the latest call of [Raft.resign]
 	shielded   atomic.Pointer[time.Time]   // see [Raft.shieldElection]
 	retiming   sync.Mutex                  // serializes changes of Raft's timeouts
 
@@ -47,6 +50,9 @@ type Raft struct {
 	calls int           // number of pending calls
 	quiet chan struct{} // closed when calls drops to 0 while draining
 }
+
+// stepdownHolder is embedded in [Raft], so that package cluster can call [stepdown.Of].
+type stepdownHolder = stepdown.Holder
 
 // A termLeader is a term and its leader.
 type termLeader struct {
@@ -82,6 +88,8 @@ func New(cfg Config) (*Raft, error) {
 		cfg: cfg, self: cfg.Store.Identity().Node, fsm: &fsm{machine: cfg.Machine},
 		changing: make(chan struct{}, 1), inbox: make(chan raft.RPC), pulled: make(chan injection), ended: make(chan struct{}),
 	}
+	r.stepdownHolder = stepdown.Hold(stepdown.Controls{Stranded: r.stranded, Connects: r.connects, Resign: r.resign})
+
 	if err := errors.Join(r.loadConfiguration(), r.loadTimeline()); err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)
 	}

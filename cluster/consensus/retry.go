@@ -1,12 +1,15 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"io"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/segue-cluster/segue"
 )
 
 // redialInterval is the interval between attempts to connect to an unreachable follower.
@@ -186,19 +189,14 @@ func (r *Raft) wanted(term uint64, to raft.ServerID) bool {
 	return false
 }
 
-// Resign makes this leader fall silent for the rest of its term, so that the other voters elect a new one. That takes longer than
-// [Raft.TransferTo], but needs no working link.
-func (r *Raft) Resign() {
-	if term := r.Term(); r.IsLeader() {
-		r.resigned.Store(&resignation{term, time.Now()})
-	}
-}
+// resign implements [stepdown.Controls].Resign.
+func (r *Raft) resign(term uint64) { r.resigned.Store(&resignation{term, time.Now()}) }
 
 // resigns reports whether the leader of a term must send nothing more.
 func (r *Raft) resigns(term uint64) bool {
 	last := r.resigned.Load()
 
-	return (last != nil && last.term == term) || r.stranded(term)
+	return last != nil && last.term == term
 }
 
 // abstains reports whether this node has resigned so recently that it must leave an election to the others.
@@ -208,8 +206,23 @@ func (r *Raft) abstains() bool {
 	return last != nil && time.Since(last.at) < abstainFor*r.cfg.Timing.Election
 }
 
-// stranded reports whether this node has failed for [ioTimeout] to connect to so many voters that it can commit nothing. Its
-// heartbeats may still pass on old connections, and would keep the others from electing a leader that can.
+// connects implements [stepdown.Controls].Connects.
+func (r *Raft) connects(ctx context.Context, without segue.NodeID) bool {
+	return quorumWhere(ctx, r.voters(), func(ctx context.Context, id segue.NodeID) bool {
+		if id == r.self || id == without {
+			return id == r.self
+		}
+
+		c, err := r.cfg.Dial(ctx, id)
+		if err == nil {
+			_ = c.Close()
+		}
+
+		return err == nil
+	}) != nil
+}
+
+// stranded implements [stepdown.Controls].Stranded.
 func (r *Raft) stranded(term uint64) bool {
 	servers, _ := r.fsm.configuration()
 	voters, away := 0, 0

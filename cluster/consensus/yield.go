@@ -65,16 +65,39 @@ func (r *Raft) superseded(trans *raft.NetworkTransport, voter segue.NodeID) bool
 }
 
 // quorumWithin returns a quorum of other voters whose disks take at most limit for a write, or nil.
-func (r *Raft) quorumWithin(ctx context.Context, limit time.Duration) (faster []segue.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
-	defer cancel()
-
-	voters, _ := parse(votersOf(r.current())) // none, if they cannot be read
-	quorum := len(voters)/2 + 1
-
-	if quorum >= len(voters) {
+func (r *Raft) quorumWithin(ctx context.Context, limit time.Duration) []segue.NodeID {
+	voters := r.voters()
+	if len(voters) <= 2 { // the others are no quorum
 		return nil
 	}
+
+	return quorumWhere(ctx, voters, func(ctx context.Context, id segue.NodeID) bool {
+		if id == r.self {
+			return false
+		}
+
+		took, err := r.cfg.ProbeDisk(ctx, id)
+
+		return err == nil && took <= limit
+	})
+}
+
+// voters returns the voters in the latest configuration, or none if they cannot be read.
+func (r *Raft) voters() []Server {
+	node := r.current()
+	if node == nil {
+		return nil
+	}
+
+	voters, _ := parse(votersOf(node))
+
+	return voters
+}
+
+// quorumWhere tests all voters at once, for at most [ioTimeout], and returns the first quorum that qualifies, or nil.
+func quorumWhere(ctx context.Context, voters []Server, qualifies func(context.Context, segue.NodeID) bool) (quorum []segue.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
 
 	answers := make(chan segue.NodeID, len(voters)) // zero for a voter that does not qualify
 
@@ -82,10 +105,8 @@ func (r *Raft) quorumWithin(ctx context.Context, limit time.Duration) (faster []
 		go func() {
 			var id segue.NodeID
 
-			if v.ID != r.self {
-				if took, err := r.cfg.ProbeDisk(ctx, v.ID); err == nil && took <= limit {
-					id = v.ID
-				}
+			if qualifies(ctx, v.ID) {
+				id = v.ID
 			}
 
 			answers <- id
@@ -94,11 +115,11 @@ func (r *Raft) quorumWithin(ctx context.Context, limit time.Duration) (faster []
 
 	for range voters {
 		if id := <-answers; !id.IsZero() {
-			faster = append(faster, id)
+			quorum = append(quorum, id)
 		}
 
-		if len(faster) == quorum {
-			return faster
+		if len(quorum) > len(voters)/2 {
+			return quorum
 		}
 	}
 

@@ -1,0 +1,130 @@
+package cluster_test
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
+)
+
+// A faultyHost opens no connection while its fault is set, and its old ones then carry only short messages.
+type faultyHost struct {
+	*memnet.Host
+
+	fault *atomic.Bool
+}
+
+func (h faultyHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if h.fault.Load() {
+		return nil, syscall.ETIMEDOUT
+	}
+
+	conn, err := h.Host.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+
+	return narrowConn{conn, h.fault}, nil
+}
+
+type narrowConn struct {
+	net.Conn
+
+	fault *atomic.Bool
+}
+
+func (c narrowConn) Write(b []byte) (int, error) {
+	if c.fault.Load() && len(b) > 1000 {
+		return 0, syscall.ETIMEDOUT
+	}
+
+	return c.Conn.Write(b)
+}
+
+// Heartbeats can pass on an old connection while the leader fails to open one for its entries.
+func TestLeaderThatCannotConnectStepsDownOnlyForANodeThatCan(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		faulty         int // the leader is the first
+		sick, replaced bool
+	}{
+		"only the leader cannot connect": {faulty: 1, replaced: true},
+		"one follower can":               {faulty: 2, replaced: true},
+		"no node can":                    {faulty: 3},
+		"the leader is also sick":        {faulty: 3, sick: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			synctest.Test(t, func(t *testing.T) {
+				var sick atomic.Bool
+
+				bed, faults := simulated(t), map[*memnet.Host]*atomic.Bool{}
+				bed.wrap = func(h *memnet.Host) gossip.Network {
+					faults[h] = new(atomic.Bool)
+
+					return faultyHost{h, faults[h]}
+				}
+
+				healthy := cluster.Config{Keys: keys(t), Voters: 3, Profile: func() (p ownership.Profile) { return p }}
+				first := healthy
+				first.Profile = func() (p ownership.Profile) {
+					if sick.Load() {
+						p.Sick = "its disk is full"
+					}
+
+					return p
+				}
+
+				nodes := bed.voters(t, first, healthy, healthy)
+				leader, term := nodes[0], nodes[0].Status().Term
+
+				bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond })
+				time.Sleep(20 * time.Second) // heartbeats and entries overlap, so each gets a connection
+
+				for _, n := range nodes[:c.faulty] {
+					faults[n.host].Store(true)
+				}
+
+				long := ownership.Fence{Node: segue.NodeID{1}, Inc: 1, Reason: strings.Repeat("x", 1000)}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+
+				defer cancel()
+
+				if _, err := leader.Propose(ctx, long); err == nil {
+					t.Fatal("an entry that no follower got was committed")
+				}
+
+				sick.Store(c.sick)
+				time.Sleep(20 * time.Second) // covers the leader's decision and an election
+
+				s := nodes[2].Status()
+				if kept := s.Leader == leader.ID() && s.Term == term; s.Leader.IsZero() || kept == c.replaced {
+					t.Errorf("node %s leads in term %d after node %s in term %d; want replaced = %t", s.Leader, s.Term, leader.ID(), term, c.replaced)
+				}
+
+				for _, fault := range faults {
+					fault.Store(false)
+				}
+
+				time.Sleep(5 * time.Second) // the leader must not mistake the end of the fault for a difference between the nodes
+
+				if now := nodes[2].Status().Term; !c.sick && now != s.Term {
+					t.Errorf("the term has changed from %d to %d after the fault", s.Term, now)
+				}
+			})
+		})
+	}
+}
