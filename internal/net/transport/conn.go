@@ -18,6 +18,7 @@ type Conn struct {
 	proto   string
 	peer    Intro
 	version uint32
+	failed  func(error) // receives the errors of Read and Write; nil for an inbound connection
 
 	once        sync.Once
 	release     func(*Conn) // unregisters the connection from its Transport; nil until registered
@@ -39,6 +40,26 @@ func (c *Conn) Protocol() string { return c.proto }
 
 // Version returns the highest protocol version that both sides speak.
 func (c *Conn) Version() uint32 { return c.version }
+
+// Read implements [net.Conn].
+func (c *Conn) Read(b []byte) (int, error) {
+	n, err := c.stream.Read(b)
+	if err != nil && c.failed != nil {
+		c.failed(err)
+	}
+
+	return n, err
+}
+
+// Write implements [net.Conn].
+func (c *Conn) Write(b []byte) (int, error) {
+	n, err := c.stream.Write(b)
+	if err != nil && c.failed != nil {
+		c.failed(err)
+	}
+
+	return n, err
+}
 
 // Close closes the connection and unblocks its other methods. It may be called repeatedly and concurrently.
 func (c *Conn) Close() error {

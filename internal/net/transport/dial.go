@@ -87,6 +87,8 @@ func (t *Transport) dial(ctx context.Context, node segue.NodeID, addr, proto str
 }
 
 func (t *Transport) connect(ctx context.Context, node segue.NodeID, addr, proto string) (*Conn, error) {
+	dialled := time.Now()
+
 	raw, err := t.reach(ctx, node, addr, proto)
 	if err != nil {
 		return nil, because(Gone, err)
@@ -102,15 +104,26 @@ func (t *Transport) connect(ctx context.Context, node segue.NodeID, addr, proto 
 		return err
 	})
 
-	if _, relayed := raw.(tunnel); !relayed && !node.IsZero() && time.Since(began) >= slowHandshake {
+	_, relayed := raw.(tunnel)
+	if !relayed && !node.IsZero() && time.Since(began) >= slowHandshake {
 		t.relayedNodes.slow.add(node, time.Now())
 	}
 
+	failed := func(err error) {
+		if !node.IsZero() && proto != Relay { // other connections have no choice of route
+			t.relayedNodes.resets.note(node, relayed, dialled, time.Now(), err)
+		}
+	}
+
 	if err != nil {
+		failed(err)
+
 		_ = raw.Close()
 
 		return nil, err
 	}
+
+	c.failed = failed
 
 	return c, nil
 }

@@ -29,6 +29,9 @@
 // For every protocol, a partition between two nodes thus only adds latency. See "Toward a generic fault tolerance
 // technique for partial network partitioning", OSDI 2020.
 //
+// A bad link may still accept connections. After a slow handshake, or repeated resets of new connections, the
+// relays therefore get the half second of head start for a minute.
+//
 // # Unauthenticated peers
 //
 // A peer counts as unauthenticated until it has introduced itself, which it must do within

@@ -37,6 +37,12 @@ const (
 	slowHandshake = 4 * headStart
 	slowTTL       = time.Minute
 
+	// They also get it after maxResets successive connections were reset within shortLife of their dials. The count restarts
+	// after resetTTL without a reset, which is longer than shortLife plus the longest backoff of the RPC pool.
+	maxResets = 3
+	shortLife = 2 * time.Second
+	resetTTL  = 5 * time.Second
+
 	// A refusal comes from a firewall or, more often, from the host of a node that has exited. Relays have
 	// refusalTimeout to show that it was a firewall. If none does, further refusals are final for refusalTTL, so that
 	// redials of a dead node stay cheap.
@@ -95,9 +101,9 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 }
 
 // direct tries only the direct route, for at most headStart. It fails at once if the node was recently reached
-// through a relay, or only slowly.
+// through a relay, or if relays have the head start.
 func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
-	if now := time.Now(); t.relayedNodes.due(node, now) || t.relayedNodes.slow.has(node, now) {
+	if now := time.Now(); t.relayedNodes.due(node, now) || t.relayedNodes.preferred(node, now) {
 		return nil, errNoHeadStart
 	}
 
@@ -143,7 +149,7 @@ func (t *Transport) dialAnyRoute(ctx context.Context, node segue.NodeID, addr st
 
 	ways := []func(context.Context) (net.Conn, error){
 		func(ctx context.Context) (net.Conn, error) {
-			if len(relays) > 0 && t.relayedNodes.slow.has(node, time.Now()) {
+			if len(relays) > 0 && t.relayedNodes.preferred(node, time.Now()) {
 				clock.Pause(ctx, headStart)
 			}
 

@@ -159,6 +159,118 @@ func TestARejectedLinkIsRelayed(t *testing.T) {
 	})
 }
 
+// reset resets the connections from a to b.
+func (w *triangle) reset(a, b segue.NodeID) {
+	from, to := w.hosts[a].IP(), w.hosts[b].IP()
+
+	w.net.Reset(func(way memnet.Way) bool { return way.From.String() == from && way.To.String() == to })
+}
+
+// dialAndReset dials B, and resets the connections to it after some time. It returns the relay, if the dial got that far.
+func (w *triangle) dialAndReset(t *testing.T, after time.Duration) (relay segue.NodeID) {
+	t.Helper()
+
+	timer := time.AfterFunc(after, func() {
+		w.reset(nodeA, nodeB)
+		w.reset(nodeC, nodeB)
+	})
+	defer timer.Stop()
+
+	c, err := w.peers[nodeA].Dial(t.Context(), nodeB, transport.RPC)
+	if err != nil {
+		return relay
+	}
+
+	defer c.Close()
+
+	_, _ = c.Read(make([]byte, 1)) // waits for the reset
+	relay, _ = c.Relay()
+
+	return relay
+}
+
+// wantRelay checks the route of a new connection from A to B. The zero ID stands for the direct route.
+func (w *triangle) wantRelay(t *testing.T, when string, want segue.NodeID) {
+	t.Helper()
+
+	c, relay, _ := w.dial(t)
+	defer c.Close()
+
+	if err := ping(c); err != nil || relay != want {
+		t.Errorf("%s, the way is through %v (%v), want %v", when, relay, err, want)
+	}
+}
+
+func TestALinkThatResetsConnectionsIsRelayed(t *testing.T) {
+	for name, after := range map[string]time.Duration{"in the handshake": 35 * time.Millisecond, "once established": 100 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newTriangle(t)
+
+				for range 3 {
+					w.wantRelay(t, "before the third reset", segue.NodeID{})
+					w.dialAndReset(t, after)
+				}
+
+				w.wantRelay(t, "after three resets", nodeC)
+				w.wantRelay(t, "the next time", nodeC)
+
+				time.Sleep(time.Minute) // simulated: the preference expires
+				w.wantRelay(t, "a minute later", segue.NodeID{})
+			})
+		})
+	}
+}
+
+// If all links of a node reset connections, a relay only lengthens the handshake.
+func TestARelayThatIsResetTooLosesItsHeadStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTriangle(t)
+
+		for i, want := range []segue.NodeID{{}, {}, {}, nodeC, {}, {}, {}, nodeC} {
+			if relay := w.dialAndReset(t, 300*time.Millisecond); relay != want {
+				t.Errorf("dial %d went through %v, want %v", i, relay, want)
+			}
+		}
+	})
+}
+
+func TestOccasionalResetsKeepTheDirectRoute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTriangle(t)
+
+		for range 3 {
+			w.dialAndReset(t, 3*time.Second)
+		}
+
+		w.wantRelay(t, "after resets of old connections", segue.NodeID{})
+
+		for range 3 {
+			w.dialAndReset(t, 100*time.Millisecond)
+			time.Sleep(10 * time.Second) // simulated: the reset is forgotten
+		}
+
+		w.wantRelay(t, "after rare resets", segue.NodeID{})
+
+		var conns [3]*transport.Conn
+		for i := range conns {
+			conns[i], _, _ = w.dial(t)
+		}
+
+		w.reset(nodeA, nodeB)
+
+		for _, c := range conns {
+			if err := ping(c); !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("ping = %v, want %v", err, syscall.ECONNRESET)
+			}
+
+			_ = c.Close()
+		}
+
+		w.wantRelay(t, "after one reset of several connections", segue.NodeID{})
+	})
+}
+
 func TestANodeThatHasExitedRefuses(t *testing.T) {
 	for name, limit := range map[string]time.Duration{"working relay": 300 * time.Millisecond, "silent relay": 2 * time.Second} {
 		t.Run(name, func(t *testing.T) {

@@ -14,8 +14,9 @@ import (
 type relayedNodes struct {
 	logger *slog.Logger
 
-	down marks // a refusal is final, because the relays failed too
-	slow marks // a handshake on the direct route was slow
+	down   marks // a refusal is final, because the relays failed too
+	slow   marks // a handshake on the direct route was slow
+	resets resets
 
 	mu    sync.Mutex                 // guards the field below
 	until map[segue.NodeID]time.Time // expiry times; an expired entry still means that the last dial was relayed
@@ -27,7 +28,13 @@ func newRelayedNodes(l *slog.Logger) *relayedNodes {
 		until:  map[segue.NodeID]time.Time{},
 		down:   marks{ttl: refusalTTL, until: map[segue.NodeID]time.Time{}},
 		slow:   marks{ttl: slowTTL, until: map[segue.NodeID]time.Time{}},
+		resets: resets{streaks: map[segue.NodeID]streak{}},
 	}
+}
+
+// preferred reports whether relays get the head start, because the direct route accepts connections but carries little.
+func (d *relayedNodes) preferred(node segue.NodeID, now time.Time) bool {
+	return d.slow.has(node, now) || d.resets.repeated(node, now)
 }
 
 // due reports whether a node was recently reached through a relay.
