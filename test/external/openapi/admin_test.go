@@ -120,7 +120,7 @@ func TestAdminMatchesItsDescription(t *testing.T) {
 					backend.Edit(s.prepare)
 				}
 
-				h := httpapi.Admin(backend, httpapi.Options{Backups: emptyBackups{}, Streams: oneEvent{}, Copies: apitest.OneCopy{}})
+				h := httpapi.Admin(backend, httpapi.Options{Backups: emptyBackups{}, Streams: oneEvent{}, Copies: apitest.OneCopy{}, Archive: apitest.OneBackup{}})
 				target := strings.NewReplacer("{node}", apitest.Name(2), "{revision}", "current", "{kind}", "campaign", "{key}", "misfit").Replace(path)
 
 				w := request(h, method, strings.TrimSuffix(target+"?"+s.query, "?"), s.body)

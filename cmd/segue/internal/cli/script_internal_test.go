@@ -66,7 +66,7 @@ func setUp(env *testscript.Env) error {
 	for name, h := range map[string]http.Handler{
 		"SEGUE_ADDR":   httpapi.Admin(w.b, httpapi.Options{Version: version}),
 		"PRIVATE_ADDR": httpapi.Admin(w.b, httpapi.Options{Version: version, Token: "s3cret"}),
-		"COPIES_ADDR":  httpapi.Admin(w.b, httpapi.Options{Version: version, Copies: apitest.OneCopy{}}),
+		"COPIES_ADDR":  httpapi.Admin(w.b, httpapi.Options{Version: version, Copies: apitest.OneCopy{}, Archive: apitest.OneBackup{}}),
 		"OPS_ADDR":     httpapi.Ops(draining{}, nil),
 		"STRANGE_ADDR": http.NotFoundHandler(),
 	} {
