@@ -25,7 +25,7 @@ func TestTutorial(t *testing.T) {
 }
 
 // TestProductionGuide runs docs/guides/production.md on the two releases of the tutorial. It departs from the text only in
-// using shorter stages and a loopback network of its own.
+// using shorter stages and a loopback network of its own, and in building within the checkout's module.
 func TestProductionGuide(t *testing.T) {
 	t.Parallel()
 
@@ -35,15 +35,16 @@ func TestProductionGuide(t *testing.T) {
 	}
 
 	sh := func(script string) string { return "```sh\n" + script + "\n```\n" }
-	build := func(release string) string {
-		return sh(`go -C "$CHECKOUT" build -o "$PWD/pages-` + release + `" "$PWD"/*.go`)
+	inCheckout := func(page string) string {
+		return regexp.MustCompile(`go build -o (\S+)`).ReplaceAllString(page, `go -C "$$CHECKOUT" build -o "$$PWD/$1" "$$PWD"/*.go`)
 	}
+	build := func(release string) string { return sh(inCheckout("go build -o pages-" + release)) }
 	network := fmt.Sprintf("127.%d.%d.", 1+rand.N(99), rand.N(256))
 
 	runPage(t, sh(`mkdir pages; cd pages; go -C "$CHECKOUT" install ./cmd/segue; segue cookie gen cookie`)+
 		sources[0]+sources[1]+build("1.0.0")+sources[2]+build("1.1.0")+
 		sh("export SEGUE_ROLLOUT_STAGE_TIME=1s SEGUE_ROLLOUT_BAKE=1s")+
-		strings.ReplaceAll(read(t, "docs/guides/production.md"), "127.0.1.", network))
+		strings.ReplaceAll(inCheckout(read(t, "docs/guides/production.md")), "127.0.1.", network))
 }
 
 // runPage runs the blocks of a page, and checks that the output which it shows appears in order.

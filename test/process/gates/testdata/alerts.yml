@@ -29,3 +29,26 @@ tests:
               action: "Give the volumes more IOPS; see docs/runbooks/cluster.md#a-node-disk-or-link-is-slow"
       - {eval_time: 4m, alertname: SeguePartSlow}
       - {eval_time: 4m, alertname: SegueDisksSlow}
+  - interval: 1m
+    input_series:
+      - {series: 'segue_backup_failing{job="shop", instance="a"}', values: 0 1 1 1 0x9}
+      - {series: 'segue_backup_failing{job="shop", instance="b"}', values: 0 1 1 1 0x9}
+      - {series: 'segue_backup_age_seconds{job="shop", instance="a"}', values: 7500+60x12}
+      - {series: 'segue_backup_overdue{job="shop", instance="a"}', values: 0x4 1x7}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: SegueBackupFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: The cluster failed to take a backup, so the writes of a bad release may be impossible to undo.
+              action: "segue backups gives the cause; see docs/runbooks/cluster.md#a-backup-failed"
+      - {eval_time: 5m, alertname: SegueBackupFailed}
+      - {eval_time: 9m, alertname: SegueBackupOverdue}
+      - eval_time: 10m
+        alertname: SegueBackupOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: The newest backup is 2h 15m 0s old, despite --backup-every.
+              action: "segue backups lists them; see docs/runbooks/cluster.md#a-backup-failed"
