@@ -167,9 +167,7 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 
 // watch returns why a backup must be given up, or nil once ctx ends.
 func (k *Keeper) watch(ctx context.Context, job *backup.Job) error {
-	var copying time.Time
-
-	for began := time.Now(); clock.Pause(ctx, tick); {
+	for began, copying := time.Now(), time.Now(); clock.Pause(ctx, tick); {
 		copied, expected := job.Copied.Load(), job.Expected.Load()
 		if copied == 0 {
 			copying = time.Now()
