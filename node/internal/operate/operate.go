@@ -81,7 +81,15 @@ func New(cfg *Config, b Below) *Subsystem {
 	c := b.Core
 
 	s := &Subsystem{cfg: cfg, below: b, Backups: newBackups(b)}
-	s.Archive = newArchive(cfg.Backups, c, s.Backups)
+	checkpoint := &health.CheckpointCheck{
+		Dir:       cfg.CheckpointDir,
+		Lifecycle: c.Lifecycle,
+		Free:      c.Cluster.DiskFree,
+		Measure:   (&statescan.Total{Host: b.Process.Host}).Measure,
+		Log:       c.Log,
+	}
+
+	s.Archive = newArchive(cfg.Backups, c, s.Backups, checkpoint.Needed)
 	s.Plane, s.Drainer = newDataPlane(cfg, b)
 	s.Drainer.HandOverBackups = s.Archive.HandOver
 	s.Health = &health.Checker{
@@ -96,7 +104,7 @@ func New(cfg *Config, b Below) *Subsystem {
 	}
 
 	rewriter := newRewriter(b)
-	monitor := newMonitor(cfg, b, s.Backups, rewriter)
+	monitor := newMonitor(b, s.Backups, rewriter, checkpoint)
 	unblocker := &unblock.Service{
 		Cluster:   c.Cluster,
 		Host:      b.Process.Host,
@@ -150,7 +158,15 @@ func newBackups(b Below) *backup.Service {
 	return backups
 }
 
-func newArchive(policy archive.Policy, c *core.Subsystem, backups *backup.Service) *archive.Keeper {
+func newArchive(policy archive.Policy, c *core.Subsystem, backups *backup.Service, checkpointBytes func() uint64) *archive.Keeper {
+	if space := policy.Space; !policy.Mounted { // the next checkpoint has the first claim to the data directory
+		policy.Space = func(path string) (free, total int64) {
+			free, total = space(path)
+
+			return free - int64(checkpointBytes()), total
+		}
+	}
+
 	keeper := archive.New(archive.Config{
 		Policy: policy, Cluster: c.Cluster, Lifecycle: c.Lifecycle, Peers: c.Peers, Backups: backups, Log: c.Log,
 	})
@@ -247,17 +263,10 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 }
 
 // newMonitor builds the monitor of stalled work, with its sources.
-func newMonitor(cfg *Config, b Below, backups *backup.Service, rewriter *rewrite.Service) *health.Monitor {
+func newMonitor(b Below, backups *backup.Service, rewriter *rewrite.Service, check *health.CheckpointCheck) *health.Monitor {
 	c, h := b.Core, b.Process.Host
 
 	deferred := &health.Deferred{StillDue: h.StillDue}
-	check := &health.CheckpointCheck{
-		Dir:       cfg.CheckpointDir,
-		Lifecycle: c.Lifecycle,
-		Free:      c.Cluster.DiskFree,
-		Measure:   (&statescan.Total{Host: h}).Measure,
-		Log:       c.Log,
-	}
 	monitor := &health.Monitor{Cluster: c.Cluster, Lifecycle: c.Lifecycle, Peers: c.Peers, Sources: []health.Source{
 		{Name: "activations", Stalled: b.Calls.Probation.Stalled},
 		{Name: "calls", Stalled: b.Calls.Router.Refusals.Stalled},

@@ -18,7 +18,7 @@ import (
 // List implements [httpapi.Archive].
 func (k *Keeper) List(ctx context.Context) admin.KeptBackups {
 	s := k.survey(ctx)
-	list := admin.KeptBackups{Unreachable: s.unreachable, Status: k.Status()}
+	list := admin.KeptBackups{Unreachable: s.silent(""), Status: k.Status()}
 
 	for _, f := range s.files() {
 		list.Backups = append(list.Backups, k.sourceOf(s, &f, false).shown())
@@ -63,7 +63,7 @@ func (k *Keeper) find(ctx context.Context, ref admin.BackupRef) (*source, error)
 	}
 
 	if len(s.unreachable) > 0 {
-		advice = "no answer came from " + strings.Join(s.unreachable, ", ")
+		advice = "no answer came from " + strings.Join(s.silent(""), ", ")
 	}
 
 	return nil, fmt.Errorf("no running node has a backup %s; %s: %w", what, advice, segue.ErrRefused)

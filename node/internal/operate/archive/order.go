@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -66,19 +67,17 @@ func (k *Keeper) BeforeRestore(ctx context.Context, scope *backupfile.Scope) (st
 func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), takers func(*survey) []*holder) (string, error) {
 	began := time.Now()
 
-	candidates := takers(k.survey(ctx))
-	if len(candidates) == 0 {
+	result, failed := k.try(ctx, o, progress, takers, segue.NodeID{})
+	if result == (Progress{}) {
 		return "", errNotKept
 	}
 
-	result := k.await(ctx, candidates[0], o, progress)
 	if result.Failure != "" && time.Since(began) < secondTryWithin && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil {
-		failed := candidates[0].Node
-		others := slices.DeleteFunc(takers(k.survey(ctx)), func(h *holder) bool { return h.Node == failed })
-
 		again := *o
 		again.Key += " again"
-		result = k.await(ctx, append(others, candidates[0])[0], &again, progress)
+
+		second, _ := k.try(ctx, &again, progress, takers, failed)
+		result = cmp.Or(second, result)
 	}
 
 	if result.Failure == "" {
@@ -91,6 +90,25 @@ func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), take
 	}
 
 	return "", errors.New(result.Failure)
+}
+
+// try gives an order to the first of some nodes, if possible not to one that has failed. The result is zero if backups are off.
+func (k *Keeper) try(
+	ctx context.Context, o *Order, progress func(uint64), takers func(*survey) []*holder, failed segue.NodeID,
+) (_ Progress, taker segue.NodeID) {
+	s := k.survey(ctx)
+
+	if candidates := takers(s); len(candidates) > 0 {
+		first := candidates[max(slices.IndexFunc(candidates, func(h *holder) bool { return h.Node != failed }), 0)]
+
+		return k.await(ctx, first, o, progress), first.Node
+	}
+
+	if silent := s.silent(o.Occasion.To); len(silent) > 0 && (k.Keep > 0 || k.Status() != nil) {
+		return Progress{Failure: wire.Clip("no answer came from "+strings.Join(silent, ", ")+"; check --backup-dir", maxFailure)}, taker
+	}
+
+	return Progress{}, taker
 }
 
 // await repeats an order until it has an outcome.

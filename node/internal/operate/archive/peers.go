@@ -120,7 +120,7 @@ func (k *Keeper) survey(ctx context.Context) *survey {
 
 	for i, a := range answers {
 		if a == nil {
-			s.unreachable = append(s.unreachable, members[i].Name)
+			s.unreachable = append(s.unreachable, members[i])
 		} else {
 			s.holders = append(s.holders, holder{members[i], a.Holdings})
 		}

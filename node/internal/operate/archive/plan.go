@@ -58,7 +58,18 @@ func (h *holder) stays() bool { return h.Keeps && !h.Draining }
 // A survey has the answers of all members.
 type survey struct {
 	holders     []holder // sorted by ID
-	unreachable []string // names
+	unreachable []ownership.Member
+}
+
+// silent returns the names of the members that did not answer: those of a release, or all if that is "".
+func (s *survey) silent(release string) (names []string) {
+	for _, m := range s.unreachable {
+		if release == "" || m.Release == release {
+			names = append(names, m.Name)
+		}
+	}
+
+	return names
 }
 
 // files returns each backup once, newest first.
