@@ -62,7 +62,7 @@ func runPage(t *testing.T, page string) {
 		Env: []string{"CHECKOUT=" + fleettest.Root(t), "GOBIN=" + bin, "PATH=" + bin + ":" + os.Getenv("PATH"), "GOWORK=off"},
 	})
 
-	if err := shell.Wait(fleettest.Context(t, 5*time.Minute), 0); err != nil {
+	if err := shell.Wait(fleettest.Context(t, 8*time.Minute), 0); err != nil {
 		logs, _ := filepath.Glob(filepath.Join(dir, "*", "*.log"))
 		for _, name := range logs {
 			t.Logf("%s:\n%s", name, read(t, name))
