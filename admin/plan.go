@@ -29,6 +29,16 @@ type Plan struct {
 	Forecast *Forecast `json:"forecast,omitempty"`
 	// Order is nil if shards and clients would move together.
 	Order *Order `json:"order,omitempty"`
+	// Options lists the options of kinds that differ between From and To, sorted by kind and option.
+	Options []ChangedOption `json:"options,omitempty"`
+}
+
+// A ChangedOption is an option of a kind that differs between two releases. The values are texts for operators.
+type ChangedOption struct {
+	Kind   string `json:"kind"`
+	Option string `json:"option"` // named as in package node, such as "ExpireIdle"
+	Old    string `json:"old"`
+	New    string `json:"new"`
 }
 
 // A Forecast estimates the cost of a rollout from the writes observed during half a second, and from a sample of

@@ -102,6 +102,7 @@ func (n *Node) coreConfig() (*core.Config, error) {
 	return &core.Config{
 		Name:           n.name,
 		Kinds:          kind.NewSet(definitions(n.cfg.Kinds)),
+		Options:        n.cfg.kindOptions(),
 		Registry:       registry,
 		Memory:         governor,
 		Time:           clustertime.New(n.cfg.WallClock, n.cfg.Clock),
@@ -116,6 +117,16 @@ func (n *Node) coreConfig() (*core.Config, error) {
 		Fatal:          n.fatal,
 		Failing:        &n.failing,
 	}, nil
+}
+
+// kindOptions describes the kinds, with the node's defaults applied.
+func (c Config) kindOptions() map[string]kind.Options {
+	options, policy := map[string]kind.Options{}, c.policy()
+	for _, k := range definitions(c.Kinds) {
+		options[k.Name] = k.Options(policy.Of(k.Name))
+	}
+
+	return options
 }
 
 func newGovernor(cfg *Config) *memlimit.Governor {

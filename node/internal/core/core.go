@@ -47,6 +47,8 @@ type Config struct {
 
 	// Jobs ties work that outlasts a request to the life of the node.
 	Jobs job.Runner
+	// Options describes each of the Kinds.
+	Options map[string]kind.Options
 	// Fatal sets Failing, and ends the node without a drain.
 	Fatal   func(error)
 	Failing *atomic.Bool
@@ -54,7 +56,7 @@ type Config struct {
 
 // Catalog returns the versions of the messages that this release defines.
 func (c *Config) Catalog() peer.Catalog {
-	catalog := peer.Catalog{Release: c.Name.Release, Heads: map[string]schema.Version{}}
+	catalog := peer.Catalog{Release: c.Name.Release, Heads: map[string]schema.Version{}, Options: c.Options}
 
 	c.Kinds.EachMessage(func(kindName, message string, version schema.Version) {
 		catalog.Heads[peer.MessageName(kindName, message)] = version

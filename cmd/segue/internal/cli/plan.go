@@ -124,6 +124,11 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 		s.Line(render.FirstLabel(i, "Warning"), "%s", render.Cell(text))
 	}
 
+	for i, o := range p.Options {
+		s.Line(render.FirstLabel(i, "Options"), "%s: %s %s -> %s",
+			render.Cell(o.Kind), render.Cell(o.Option), render.Cell(o.Old), render.Cell(o.New))
+	}
+
 	if p.Order != nil {
 		s.Line("Order", "%s", render.Cell(phrase.Order(p.Order)))
 	}

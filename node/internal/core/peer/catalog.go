@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/wake"
 )
 
@@ -29,6 +30,8 @@ type Catalog struct {
 	Release string `msgpack:"r"`
 	// Heads has the version of each message by [MessageName], 0 for one without content.
 	Heads map[string]schema.Version `msgpack:"h"`
+	// Options has an entry for each kind. Segue 0.6.0 sends none.
+	Options map[string]kind.Options `msgpack:"o,omitempty"`
 }
 
 // MessageName qualifies a message with its kind. That is also the name of its schema.
@@ -65,7 +68,7 @@ func (c *Catalogs) Own() *Catalog { return &c.own }
 
 // Encode returns the catalog as an [ExtCatalog].
 func (c *Catalog) Encode() []byte {
-	b, _ := wire.Marshal(c) // cannot fail: a catalog holds only names and numbers
+	b, _ := wire.Marshal(c) // cannot fail: a catalog holds only texts and numbers
 
 	return b
 }

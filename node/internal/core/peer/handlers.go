@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // SharedWith returns a function that reports whether both this node and a peer have a handler. A peer whose catalog is
@@ -36,4 +37,22 @@ func (c *Catalogs) AddedHandlers(from, to string) (names []string, known bool) {
 	names = slices.Sorted(maps.Keys(all[newer].Heads))
 
 	return slices.DeleteFunc(names, func(name string) bool { return all[older].support(name, 0) == defined }), true
+}
+
+// OptionsOf returns the options of a release's kinds, or nil if none of its nodes has reported them.
+func (c *Catalogs) OptionsOf(release string) map[string]kind.Options {
+	if c.own.Release == release && len(c.own.Options) > 0 { // a keeper defines nothing
+		return c.own.Options
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, catalog := range c.others {
+		if catalog.Release == release && len(catalog.Options) > 0 {
+			return catalog.Options
+		}
+	}
+
+	return nil
 }

@@ -57,6 +57,7 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 
 	p.Warnings = append(p.Warnings, restartWarnings(p.Kinds)...)
 
+	pf.planOptions(&p)
 	pf.planStages(ctx, &p, legs, counts, r.AcceptRestart)
 
 	p.Heavy, err = pf.oversizedProcesses(ctx, r.To)
