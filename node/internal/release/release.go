@@ -146,6 +146,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 		Kinds:     slices.Collect(maps.Keys(c.Kinds.Kinds)),
 		Cluster:   c.Cluster,
 		Host:      p.Host,
+		Catalogs:  c.Catalogs,
 		Readiness: c.Readiness,
 		Log:       c.Log,
 	}

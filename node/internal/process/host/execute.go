@@ -33,7 +33,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 
 	defer func() {
 		if !told {
-			res := h.exited(p, e, recover())
+			res := h.exited(p, e, ran.fired, recover())
 			h.rollBack(p, &was, e, to, &res)
 			u.finish(&res)
 			h.endTurn(p, stay, e, &res)
@@ -100,6 +100,10 @@ func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *hando
 func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
 	body, fired := &e.Request.Body, e.Request.Body.Name == ""
 	if fired {
+		if res, kept := h.runKept(p, e.Timer); kept {
+			return res
+		}
+
 		t, err := h.dueTimer(p, e.Timer)
 		if err != nil {
 			return refuse(err)
@@ -157,7 +161,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 	return h.handle(p, m, message, e, token, ran)
 }
 
-func (t *timer) retires(k *kind.Kind) bool { return t.abandoned != "" || k.DropsTimer(t.body.Name) }
+func (t *timer) retires(k *kind.Kind) bool { return t.abandoned != nil || k.DropsTimer(t.body.Name) }
 
 // dueTimer returns a timer that is still set and may fire.
 func (h *Host) dueTimer(p *process, id string) (*timer, error) {
@@ -249,9 +253,14 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 		t.state = state
 	}
 
-	var fired firing
+	if h.keepPanicked(p, e.Request) {
+		p.Create(t.state) // only a process that exists can have timers
+
+		return handoff.Ran{Reply: h.reply(p, m, nil, e.Request), Exists: true}
+	}
+
 	if e.Timer != "" {
-		fired = h.consume(p, e.Timer)
+		ran.fired = h.consume(p, e.Timer)
 	}
 
 	if e.Request != nil && e.Request.Trace != "" {
@@ -261,16 +270,22 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 	ran.called = true
 
 	reply, err := h.call(t, m, message)
+	fired := ran.fired
+	ran.fired = firing{}
+
 	if t.panicked {
 		h.observers.failed(p, m.ID, err.Error(), false)
 		h.observers.panicked(m.ID, err)
-		h.timerPanicked(p, fired, err)
 
-		return h.crashed(p, m, e, err)
+		return h.crashed(p, m, e, fired, err)
 	}
 
 	if err := t.peekExtras().refused; err != nil {
 		return refuse(err)
+	}
+
+	if t.ended && p.State != nil {
+		h.observers.ending(p)
 	}
 
 	if p.State == nil && h.Created != nil {
@@ -326,7 +341,7 @@ func (h *Host) timerFailed(t *Turn, m *kind.Handler, id string, err error) {
 
 // exited is the outcome of a turn that did not complete. The value r is that of a panic outside
 // the handler, or nil if the handler ended its goroutine, as FailNow of a test does.
-func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
+func (h *Host) exited(p *process, e *handoff.Effect, fired firing, r any) handoff.Ran {
 	what := cmp.Or(e.Request.Body.Name, "timer "+e.Timer)
 
 	err := fmt.Errorf("%s called runtime.Goexit", wiretext.HandlerCrash(what))
@@ -346,11 +361,13 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 		h.observers.panicked(m.ID, err)
 	}
 
-	return h.crashed(p, m, e, err)
+	return h.crashed(p, m, e, fired, err)
 }
 
 // crashed is the outcome of a turn whose handler did not return. It poisons an existing process.
-func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error) handoff.Ran {
+func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, fired firing, err error) handoff.Ran {
+	h.timerPanicked(p, fired, err)
+
 	if m != nil && m.Query { // a query is read-only, so the state is intact
 		return handoff.Ran{Refusal: segue.ErrPoisoned.Code(), Detail: recovered(fmt.Sprintf("%s: %v", p.Addr, err))}
 	}
@@ -359,6 +376,10 @@ func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error
 
 	res := panicked(e, refusal)
 	res.Damaged = p.State != nil // until it is rolled back
+
+	if m != nil && h.awaitResend(p, e.Request, err) {
+		res.Refusal = segue.ErrRetry.Code()
+	}
 
 	switch {
 	case p.State == nil:
@@ -469,19 +490,14 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		if x := p.timers[id]; x != nil {
 			h.timers.disarm(x)
 			delete(p.timers, id)
-			p.deleteTimerNotes(id)
 		}
+
+		p.deleteTimerNotes(id) // the rollback after a panic can leave notes without their timer
 
 		if set == nil {
 			continue
 		}
 
-		if p.timers == nil {
-			p.timers = map[string]*timer{}
-		}
-
-		x := &timer{p: p, id: id, due: now + int64(set.after), body: set.body, index: -1}
-		p.timers[id] = x
 		p.setPeriod(id, set.period)
 		p.setRetryNote(id, set.retry)
 
@@ -489,7 +505,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 			p.SetNote(riskyTimer+id, nil)
 		}
 
-		h.timers.arm(x)
+		h.putTimer(p, &timer{id: id, due: now + int64(set.after), body: set.body})
 	}
 }
 
@@ -498,4 +514,5 @@ type measurement struct {
 	handler           *kind.Handler // nil if none ran
 	called, succeeded bool
 	unserved          string // the message of a call that was refused before its handler
+	fired             firing // the timer whose handler is running
 }

@@ -14,8 +14,16 @@ func (t *Turn) Kind() *kind.Kind { return t.p.kind }
 // Writable reports whether the handler is still running, and is not a query.
 func (t *Turn) Writable() bool { return !t.reads && !t.returned }
 
-// HasTimer reports whether a timer is set.
-func (t *Turn) HasTimer(id string) bool { return t.armed(id) }
+// HasTimer reports whether a timer is set, and is not merely kept for a rollback.
+func (t *Turn) HasTimer(id string) bool {
+	if _, changed := t.peekExtras().set[id]; !changed {
+		if note, own := t.h.keptHere(t.p, id); own && note.wait == 0 {
+			return false
+		}
+	}
+
+	return t.armed(id)
+}
 
 // Incidents returns the recent incidents of the node's processes.
 func (t *Turn) Incidents() *incident.Log { return &t.h.Incidents }

@@ -74,6 +74,7 @@ type Host struct {
 
 	inspections inspections
 	withheld    kind.Withholdings
+	trial       atomic.Pointer[Trial] // nil unless this release is on trial
 
 	// Stopping is set once the node drains to exit. The host then gives up the states that cannot be encoded.
 	Stopping atomic.Bool

@@ -28,6 +28,8 @@ type Observer struct {
 	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)
 	// Ended is called when the outcome of a handler's turn has been reported. The next turn may have begun.
 	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
+	// Ending is called when a handler ends a process that existed before its turn.
+	Ending func(shard segue.ShardID, addr segue.Address)
 	// Finished is called after every turn, without the lock of the shard. The next turn may have begun.
 	Finished func(p *Entry)
 	// Refused is called, under the lock of the shard, when the protocol refuses a request.
@@ -108,6 +110,14 @@ func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
 
 		if o.Unserved != nil && ran.unserved != "" {
 			o.Unserved(p.shard, p.Addr, ran.unserved, res.Refusal, res.Detail)
+		}
+	}
+}
+
+func (list observers) ending(p *process) {
+	for _, o := range list {
+		if o.Ending != nil {
+			o.Ending(p.shard, p.Addr)
 		}
 	}
 }

@@ -34,8 +34,9 @@ type resident struct {
 	slot       slot // guarded by the lock of its kind's slots
 	waited     bool // it had to wait for an activation slot
 
-	used int64 // end of the latest request
-	idle *timer
+	used   int64 // end of the latest request
+	idle   *timer
+	spared bool // idle is due later than the timeout says; see [Host.spare]
 }
 
 // residentSet holds the residents of one shard. Its lock is taken after the shard's and before
@@ -203,20 +204,21 @@ func (h *Host) schedule(p *process, previous *timer, id string, due int64) *time
 
 // expire ends a process that has had no request for the idle timeout.
 func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
-	held, _ := p.heldMessages()
+	held, kept := p.backlogs()
 
 	s := &h.residents[p.shard]
 	s.mu.Lock()
 
 	r := s.of(p)
-	if r != nil && held > 0 { // a message that waits for its retry counts as use
+	if r != nil && held.count > 0 { // a message that waits for its retry counts as use
 		r.used = h.now()
 	}
 
 	idle := r != nil && r.expiry() <= h.now() && r.slotState() == slotNone // activate first, so that a deactivation hook can save the state
+	ends := idle && p.State != nil && !h.spare(r, kept.count > 0)
 	s.mu.Unlock()
 
-	if !idle || p.State == nil {
+	if !ends {
 		return noop()
 	}
 

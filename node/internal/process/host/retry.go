@@ -48,12 +48,14 @@ const (
 	Retried      Failure = "retried"
 	DeadLettered Failure = "dead_letter"
 	Dropped      Failure = "dropped"
+	Kept         Failure = "kept" // for a rollback; see [Trial]
 )
 
-// A retryNote describes a pending retry. It is encoded as two decimal numbers.
+// A retryNote describes a pending retry. It is encoded as two decimal numbers, which a [keepNote] may follow.
 type retryNote struct {
 	failures int
 	late     time.Duration // how long after a tick of its period the timer is due
+	kept     keepNote
 }
 
 // retryNoteOf returns the zero value unless a timer is a pending retry.
@@ -61,14 +63,19 @@ func (p *process) retryNoteOf(id string) (n retryNote) {
 	if note := p.Notes()[extRetry+id]; note != nil {
 		_, _ = fmt.Sscan(string(note), &n.failures, &n.late) // after an error the count starts again
 		n.failures = max(n.failures, 1)
+		n.kept = parseKeepNote(note)
+
+		if n.kept.release != "" {
+			n.failures = 0 // the attempts of a release on trial do not count
+		}
 	}
 
 	return n
 }
 
 func (p *process) setRetryNote(id string, n retryNote) {
-	if n.failures > 0 {
-		p.SetNote(extRetry+id, fmt.Appendf(nil, "%d %d", n.failures, int64(n.late)))
+	if n != (retryNote{}) {
+		p.SetNote(extRetry+id, n.kept.appendTo(fmt.Appendf(nil, "%d %d", n.failures, int64(n.late))))
 	}
 }
 
@@ -85,35 +92,44 @@ func (p *process) pruneRetryNotes() {
 // holdsMessage reports whether t is the retry of a sent message.
 func (t *timer) holdsMessage() bool { return strings.HasPrefix(t.id, heldPrefix) }
 
-// heldMessages measures the sent messages that wait for a retry.
-func (p *process) heldMessages() (count, bytes int) {
+// A backlog measures some timers of a process.
+type backlog struct{ count, bytes int }
+
+func (b *backlog) add(t *timer) { b.count, b.bytes = b.count+1, b.bytes+len(t.body.Bytes) }
+
+func (b *backlog) full() bool { return b.count >= maxHeld || b.bytes >= maxHeldBytes }
+
+// backlogs measures the sent messages that wait for a retry, and the timers and messages that are kept for a rollback.
+func (p *process) backlogs() (held, kept backlog) {
 	if len(p.Notes()) == 0 {
-		return 0, 0
+		return held, kept
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, t := range p.timers {
-		if t.holdsMessage() {
-			count, bytes = count+1, bytes+len(t.body.Bytes)
+	for id, t := range p.timers {
+		if p.keeps(id) {
+			kept.add(t)
+		} else if t.holdsMessage() {
+			held.add(t)
 		}
 	}
 
-	return count, bytes
+	return held, kept
 }
 
 // atTimerLimit reports whether a process has no room for a timer beside those that a turn adds.
-// Held messages have a limit of their own.
+// Held messages and kept timers have limits of their own.
 func (p *process) atTimerLimit(added int) bool {
 	count := p.timerCount() + added
 	if count < MaxTimers {
 		return false
 	}
 
-	held, _ := p.heldMessages()
+	held, kept := p.backlogs()
 
-	return count-held >= MaxTimers
+	return count-held.count-kept.count >= MaxTimers
 }
 
 // admitRetryable returns an error for a sent message that p could not keep after a failure.
@@ -122,8 +138,8 @@ func (p *process) admitRetryable(m *kind.Handler, req *handoff.Request) error {
 		return nil
 	}
 
-	if count, bytes := p.heldMessages(); count >= maxHeld || bytes >= maxHeldBytes {
-		return fmt.Errorf("%s holds %d failed messages of %d bytes for retries: %w", p.Addr, count, bytes, segue.ErrMailboxFull)
+	if held, _ := p.backlogs(); held.full() {
+		return fmt.Errorf("%s holds %d failed messages of %d bytes for retries: %w", p.Addr, held.count, held.bytes, segue.ErrMailboxFull)
 	}
 
 	return p.admitDeadLetter()
@@ -154,31 +170,21 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 	note := retryNote{failures: f.note.failures + 1}
 	_, replaced := t.peekExtras().set[e.Timer]
 
-	id, body := e.Timer, e.Request.Body
-	if f.timer != nil {
-		body = f.body
-	} else {
-		id = OriginOf(e.Request.Client).newTimerID()
+	if f.timer == nil {
+		f.timer = h.heldMessage(e.Request)
 	}
 
-	// Without a policy, only a first failure is dropped. A retry that another release set becomes a dead letter.
-	if (policy == nil && f.note.failures == 0) || replaced {
+	switch {
+	case replaced:
 		h.countFailure(Dropped)
 
 		return
-	}
+	case policy == nil && f.note.failures == 0: // without a policy, a retry that another release set becomes a dead letter
+		h.giveUp(p, f, "", t.ended)
 
-	body.Bytes = slices.Clone(body.Bytes) // the memory of a request is reused
-
-	if policy == nil || note.failures >= policy.Attempts || t.ended {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-
-		if f.period > 0 && p.admitDeadLetter() != nil { // failing ticks must not add dead letters without limit
-			h.countFailure(Dropped)
-		} else {
-			h.addDeadLetters(p, fmt.Sprintf("attempt %d failed: %v", note.failures, err), handoff.Timer{ID: id, Body: body})
-		}
+		return
+	case policy == nil || note.failures >= policy.Attempts || t.ended:
+		h.giveUp(p, f, fmt.Sprintf("attempt %d failed: %v", note.failures, err), t.ended)
 
 		return
 	}
@@ -188,8 +194,55 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 		note.late = (f.sinceTick(h.now()) + wait) % f.period
 	}
 
-	t.request(id, &timerRequest{after: wait, period: f.period, body: body, retry: note})
+	t.request(f.id, &timerRequest{after: wait, period: f.period, body: f.ownBody(), retry: note})
 	h.countFailure(Retried)
+}
+
+// heldMessage returns a timer, not yet set, for a sent message that has failed.
+func (h *Host) heldMessage(req *handoff.Request) *timer {
+	return &timer{id: OriginOf(req.Client).newTimerID(), due: h.now(), body: req.Body}
+}
+
+// ownBody returns a body that outlasts the turn. The memory of a request is reused.
+func (t *timer) ownBody() handoff.Body {
+	body := t.body
+	body.Bytes = slices.Clone(body.Bytes)
+
+	return body
+}
+
+// giveUp settles a timer or sent message that this release will not run again: as a dead letter with the reason or, if that is
+// empty, by dropping it. On trial that is put off, unless the process ends.
+func (h *Host) giveUp(p *process, f firing, reason string, ends bool) {
+	keep := !ends && h.mayKeep(p)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	switch {
+	case keep && f.period == 0:
+		h.keep(p, f, reason)
+		h.countFailure(Kept)
+
+		return
+	case keep: // the next tick takes the place of this one, so its outcome cannot wait
+		h.keep(p, f, "")
+	}
+
+	if f.period > 0 && p.admitDeadLetter() != nil { // failing ticks must not add dead letters without limit
+		reason = ""
+	}
+
+	h.settleFailure(p, f.timer, reason)
+}
+
+// settleFailure makes a failed timer a dead letter, or drops it if the reason is empty. The lock of p is held.
+func (h *Host) settleFailure(p *process, t *timer, reason string) {
+	if reason == "" {
+		h.countFailure(Dropped)
+	} else {
+		h.addDeadLetters(p, reason, handoff.Timer{ID: t.id, Body: t.ownBody()})
+	}
 }
 
 func (h *Host) countFailure(f Failure) {
@@ -198,17 +251,36 @@ func (h *Host) countFailure(f Failure) {
 	}
 }
 
-// abandonTimer rearms a timer that cannot complete, so that [Host.retireTimer] makes it a dead letter. That needs a
-// new turn, because a turn that panicked or crashed is neither mirrored nor stored. The lock of p is held.
-func (h *Host) abandonTimer(p *process, f firing, reason string) {
-	h.timers.disarm(f.timer)
-
-	p.timers[f.id] = &timer{p: p, id: f.id, due: f.due, body: f.body, index: -1, abandoned: reason}
-	p.setRetryNote(f.id, f.note)
-	h.timers.arm(p.timers[f.id])
+// An abandonment says what becomes of a timer that cannot complete.
+type abandonment struct {
+	reason string // see [Host.giveUp]
+	tick   bool   // only this tick of a periodic timer has failed
 }
 
-// timerPanicked keeps a one-shot timer whose handler has panicked, if it has a retry policy.
+// abandonTimer rearms a timer that cannot complete, so that [Host.retireTimer] gives it up. That needs a
+// new turn, because a turn that panicked or crashed is neither mirrored nor stored. The lock of p is held.
+func (h *Host) abandonTimer(p *process, f firing, a abandonment) {
+	h.putTimer(p, &timer{id: f.id, due: f.due, body: f.body, abandoned: &a})
+	p.setRetryNote(f.id, f.note)
+}
+
+// putTimer sets a timer in place of any with its ID. The lock of p is held.
+func (h *Host) putTimer(p *process, t *timer) {
+	if before := p.timers[t.id]; before != nil {
+		h.timers.disarm(before)
+	}
+
+	if p.timers == nil {
+		p.timers = map[string]*timer{}
+	}
+
+	t.p, t.index = p, -1
+	p.timers[t.id] = t
+	h.timers.arm(t)
+}
+
+// timerPanicked abandons a timer whose handler has panicked, if it fires once and has a retry policy, or if the release is on
+// trial.
 func (h *Host) timerPanicked(p *process, f firing, err error) {
 	if f.timer == nil {
 		return
@@ -217,25 +289,27 @@ func (h *Host) timerPanicked(p *process, f firing, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if f.period > 0 || p.dropped || p.kind == nil {
+	if p.dropped || p.kind == nil {
 		return
 	}
 
-	if m := p.kind.Handlers[f.body.Name]; f.note.failures > 0 || (m != nil && p.kind.RetryOf(m) != nil) {
-		h.abandonTimer(p, f, err.Error())
+	if m := p.kind.Handlers[f.body.Name]; f.period == 0 && (f.note.failures > 0 || (m != nil && p.kind.RetryOf(m) != nil)) {
+		h.abandonTimer(p, f, abandonment{reason: err.Error()})
+	} else if h.trial.Load() != nil {
+		h.abandonTimer(p, f, abandonment{tick: f.period > 0})
 	}
 }
 
-// retireTimer is the turn of an abandoned timer.
+// retireTimer is the turn of a timer that was abandoned, or whose message the kind drops.
 func (h *Host) retireTimer(p *process, t *timer) handoff.Ran {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	if t.abandoned == nil || !t.abandoned.tick {
+		p.mu.Lock()
+		p.DeleteNote(extPeriod + t.id)
+		p.mu.Unlock()
+	}
 
-	delete(p.timers, t.id)
-	p.deleteTimerNotes(t.id)
-
-	if t.abandoned != "" { // otherwise the kind drops timers with this message
-		h.addDeadLetters(p, t.abandoned, handoff.Timer{ID: t.id, Body: t.body})
+	if f := h.consume(p, t.id); t.abandoned != nil && f.timer != nil {
+		h.giveUp(p, f, t.abandoned.reason, false)
 	}
 
 	return handoff.Ran{Exists: p.Remains()}
@@ -247,12 +321,14 @@ func (h *Host) clearTimers(p *process) {
 	var held []handoff.Timer
 
 	for id, t := range p.timers {
-		h.timers.disarm(t)
-		p.deleteTimerNotes(id)
-
-		if t.holdsMessage() {
+		if note, own := h.keptHere(p, id); own && p.periodOf(id) == 0 {
+			h.settleFailure(p, t, note.reason)
+		} else if t.holdsMessage() {
 			held = append(held, handoff.Timer{ID: id, Body: t.body})
 		}
+
+		h.timers.disarm(t)
+		p.deleteTimerNotes(id)
 	}
 
 	p.timers = nil

@@ -21,8 +21,9 @@ type timer struct {
 	body  handoff.Body
 	index int  // in the heap, -1 if it is not there
 	held  bool // it is due but may have crashed a node, so it fires only once the retry is recorded
+	kept  bool // it is due only for another release; see [Host.runKept]
 
-	abandoned string // why it becomes a dead letter instead of running again
+	abandoned *abandonment // set if it must not run again
 }
 
 // timers fires the timers of all processes of the node from one goroutine.

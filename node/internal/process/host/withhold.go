@@ -10,12 +10,12 @@ import (
 func (h *Host) Withhold(cause kind.Cause, w *kind.Withholding) {
 	before := h.withheld[cause].Swap(w)
 	if before != nil && (w == nil || cause != kind.Unapproved) {
-		h.work.group.Go(func() { h.resume(cause) })
+		h.work.group.Go(func() { h.resume(cause == kind.Unapproved) })
 	}
 }
 
-// resume arms the timers of all processes, and has those decoded that the node has only held.
-func (h *Host) resume(cause kind.Cause) {
+// resume arms the timers of all processes. With held, it also has those decoded that the node has only held.
+func (h *Host) resume(held bool) {
 	for shard := range h.procs {
 		h.driver.Inspect(segue.ShardID(shard), func(r *handoff.Replica) {
 			for p := range h.procs[shard].Values() {
@@ -24,8 +24,9 @@ func (h *Host) resume(cause kind.Cause) {
 				}
 
 				h.armAll(p)
+				h.resumeExpiry(p)
 
-				if cause == kind.Unapproved {
+				if held {
 					h.schedule(p, nil, arrivalTimer, h.now())
 				}
 			}

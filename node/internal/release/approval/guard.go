@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
@@ -30,6 +31,7 @@ type Guard struct {
 	Kinds     []string // names
 	Cluster   *cluster.Cluster
 	Host      *host.Host
+	Catalogs  *peer.Catalogs
 	Readiness *readiness.Latch
 	Log       *slog.Logger
 
@@ -40,6 +42,8 @@ type Guard struct {
 
 // Follow applies the node's rights in a table. The data plane calls it before it acts on that table, from one goroutine at a time.
 func (g *Guard) Follow(t *ownership.Table) {
+	g.followTrial(t)
+
 	self := t.Members[g.Cluster.ID()]
 	if g.Automatic != rights.Automatic(t, &self) || (!g.Automatic && !notes.Releases.Read(t).Found) {
 		return // the node is about to renew its declaration, or has no standing to obey

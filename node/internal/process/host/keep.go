@@ -1,0 +1,149 @@
+package host
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// A timer or sent message that fails during a [Trial] is kept as a pending retry that is due, and whose note names the release.
+// That release does not run it again. Any other does, including one on Segue 0.6.0, which ignores the end of the note.
+
+// A keepNote is the end of the [retryNote] of a kept timer. It is part of the record format.
+type keepNote struct {
+	release string
+	wait    time.Duration // from a periodic timer's failed tick to its next
+	reason  string        // see [Host.giveUp]
+}
+
+func (n keepNote) appendTo(note []byte) []byte {
+	if n.release == "" {
+		return note
+	}
+
+	return fmt.Appendf(note, " %q %d %q", n.release, int64(n.wait), n.reason)
+}
+
+// parseKeepNote returns the zero value for an ordinary or damaged note, whose timer runs.
+func parseKeepNote(note []byte) (n keepNote) {
+	if i := bytes.IndexByte(note, '"'); i >= 0 {
+		if _, err := fmt.Sscanf(string(note[i:]), "%q %d %q", &n.release, &n.wait, &n.reason); err == nil {
+			return n
+		}
+	}
+
+	return keepNote{}
+}
+
+// keeps reports whether any release has kept a timer.
+func (p *process) keeps(id string) bool { return bytes.IndexByte(p.Notes()[extRetry+id], '"') >= 0 }
+
+// keptHere returns the note of a timer that this release has kept.
+func (h *Host) keptHere(p *process, id string) (_ keepNote, own bool) {
+	if len(p.Notes()) == 0 {
+		return keepNote{}, false // the common case
+	}
+
+	if n := parseKeepNote(p.Notes()[extRetry+id]); n.release != "" && n.release == h.Release {
+		return n, true
+	}
+
+	return keepNote{}, false
+}
+
+// mayKeep reports whether the release is on trial, and p has room for a further failure. Without that limit, a service whose
+// handlers fail on purpose would fill its memory in a long bake.
+func (h *Host) mayKeep(p *process) bool {
+	if h.trial.Load() == nil {
+		return false
+	}
+
+	_, kept := p.backlogs()
+
+	return !kept.full()
+}
+
+// keep sets a failed timer or message again, for another release. The lock of p is held.
+func (h *Host) keep(p *process, f firing, reason string) {
+	if p.dropped {
+		return
+	}
+
+	t := &timer{id: f.id, due: f.due, body: f.ownBody()}
+	note := retryNote{late: f.note.late, kept: keepNote{release: h.Release, reason: wire.Clip(reason, MaxDeadReason)}}
+
+	if next := p.timers[f.id]; next != nil && f.period > 0 {
+		note.kept.wait = time.Duration(next.due - t.due)
+	}
+
+	p.setRetryNote(t.id, note)
+	h.putTimer(p, t)
+}
+
+// runKept is the turn of a timer that this release has kept. It reports false if the handler is to run.
+func (h *Host) runKept(p *process, id string) (_ handoff.Ran, kept bool) {
+	note, own := h.keptHere(p, id)
+	if !own {
+		return handoff.Ran{}, false
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	switch t := p.timers[id]; {
+	case t == nil, t.abandoned != nil:
+		return handoff.Ran{}, false
+	case note.wait > 0 && t.due+int64(note.wait) <= h.now():
+		return handoff.Ran{}, false
+	case note.wait > 0:
+		h.schedule(p, nil, id, t.due+int64(note.wait))
+	case h.trial.Load() == nil:
+		delete(p.timers, id)
+		p.deleteTimerNotes(id)
+		h.settleFailure(p, t, note.reason)
+
+		return handoff.Ran{Exists: p.Remains()}, true
+	}
+
+	p.timers[id].kept = true
+
+	return noop(), true
+}
+
+// awaitResend reports whether a sent message whose handler has panicked is to be sent again, so that [Host.keepPanicked] gets
+// it. The turn that panicked cannot keep it, because that turn is neither mirrored nor stored.
+func (h *Host) awaitResend(p *process, req *handoff.Request, err error) bool {
+	t := h.trial.Load()
+	if t == nil || req.Want != WantNothing || !h.mayKeep(p) {
+		return false
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.panicked[req.Client] = wire.Clip(err.Error(), MaxDeadReason)
+
+	return true
+}
+
+// keepPanicked keeps a sent message whose handler has panicked before, and reports whether req is one.
+func (h *Host) keepPanicked(p *process, req *handoff.Request) bool {
+	t := h.trial.Load()
+	if t == nil || req.Want != WantNothing {
+		return false
+	}
+
+	t.mu.Lock()
+	reason, found := t.panicked[req.Client]
+	delete(t.panicked, req.Client)
+	t.mu.Unlock()
+
+	if found {
+		h.giveUp(p, firing{timer: h.heldMessage(req)}, reason, false)
+	}
+
+	return found
+}
