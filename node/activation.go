@@ -92,11 +92,25 @@ func Loader[S any](load func(ctx context.Context, key string) (S, error)) KindOp
 // ExpireIdle ends a process, as [Turn.End] does, when it has handled no call, query or sent message for the
 // timeout. Its own timers do not keep it alive. Idle time carries over moves and clean restarts, and downtime does
 // not count. After a crash the timeout restarts, because the time of the last query is not stored.
+//
+// During its rollout, a release expires only what the previous one would have. To shorten the timeout or to introduce one, add
+// [ExpiryChanged].
 func ExpireIdle(timeout time.Duration) KindOption {
 	return func(k *Kind) {
 		k.def.IdleTimeout = timeout
 		if timeout <= 0 {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: idle timeout %v, want a positive duration", k.def.Name, timeout))
+		}
+	}
+}
+
+// ExpiryChanged declares that this release intentionally expires processes earlier than the previous one, so that they do not
+// fail the gate "errors". As with [Changed], the declaration has no effect between two releases that both make it with the same reason.
+func ExpiryChanged(why string) KindOption {
+	return func(k *Kind) {
+		k.def.ExpiryChange = why
+		if why == "" {
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: ExpiryChanged needs a reason", k.def.Name))
 		}
 	}
 }

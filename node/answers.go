@@ -46,7 +46,8 @@ func forInit(declare MessageOption) KindOption {
 // Changed declares that this release intentionally changes fields of the handler's outcome, so that they do not
 // fail the gate "answers", which compares outcomes between releases. Fields are named as a rehearsal reports them,
 // such as "reply.Total", "state.Items[].Price", "error", "timers" or "sends". A name also covers the fields nested
-// in it. With "error", the gate "errors" also lets the handler return more declared errors.
+// in it. With "error", the gate "errors" also lets the handler return more declared errors, and with "ended" it lets the
+// kind's handlers end more processes.
 //
 // The declaration has no effect between two releases that both make it with the same reason. It
 // can therefore stay in the code without hiding later mistakes.

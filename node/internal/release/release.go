@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/release/approval"
@@ -282,6 +283,19 @@ func (s *Subsystem) newGates(cfg *Config, c *core.Subsystem, p *process.Subsyste
 		}
 	}})
 
+	ends, reasons := map[string]*paired.Counter{}, map[string]string{}
+	maps.Copy(reasons, cfg.ChangedRoutes)
+
+	for name, k := range c.Kinds.Kinds {
+		ends[name] = paired.NewCounter()
+
+		if k.ExpiryChange != "" {
+			reasons[paired.ExpiryName(name)] = k.ExpiryChange
+		}
+	}
+
+	p.Host.Observe(host.Observer{Ending: func(shard segue.ShardID, addr segue.Address) { ends[addr.Kind].Succeed(shard) }})
+
 	evaluator := &gates.Evaluator{
 		Release:         c.Name.Release,
 		Cluster:         c.Cluster,
@@ -292,8 +306,10 @@ func (s *Subsystem) newGates(cfg *Config, c *core.Subsystem, p *process.Subsyste
 		CredentialsFile: cfg.GateCredentialsFile,
 		Turns:           func() gate.Turns { return p.Stats.WithHangs(c.Metrics.Turns.Sum()) },
 		Counters:        p.Stats.ShardCounters,
+		Ends:            ends,
+		EarlyExpiries:   func(name string) uint64 { return p.Host.Trial().EarlyExpiries(name) },
 		Routes:          s.Routes,
-		Declared:        gates.Declare(cfg.ChangedRoutes, s.Preflight.Replays.Changes()),
+		Declared:        gates.Declare(reasons, s.Preflight.Replays.Changes()),
 		Meter:           meter,
 	}
 

@@ -54,7 +54,8 @@ type Kind struct {
 	Activate    func(ctx context.Context, key string, state any) (deactivate func(Reason), err error)
 	IdleTimeout time.Duration
 
-	MaxActivations int // concurrent activation hooks on a node; 0 for the default
+	ExpiryChange   string // why this release expires processes earlier than the last; may be empty
+	MaxActivations int    // concurrent activation hooks on a node; 0 for the default
 
 	LoadID, ActivateID FuncID // set by [NewSet]
 }

@@ -35,6 +35,8 @@ type Evaluator struct {
 	Turns           func() gate.Turns                 // returns this node's turn statistics
 	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
 	Counters        func() map[string]*paired.Counter // returns each handler's run counts by shard
+	Ends            map[string]*paired.Counter        // by kind, a run for each process that a handler has ended
+	EarlyExpiries   func(kind string) uint64          // see [paired.Endings]
 	Routes          *routestats.Stats
 	Declared        []Declaration
 	Meter           *resources.Meter

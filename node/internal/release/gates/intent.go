@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -16,8 +17,23 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
-// errorField is the field by which the gate "answers" names a change in the errors of a handler.
-const errorField = "error"
+// The fields by which the gate "answers" names a change in the errors of a handler, and in whether it ends its process.
+const (
+	errorField = "error"
+	endedField = "ended"
+)
+
+// waived returns the entry point whose regression follows from a change in a field of a handler, or "".
+func waived(handler, field string) string {
+	switch kindName, _, _ := strings.Cut(handler, "."); {
+	case answers.Covers(errorField, field):
+		return handler
+	case answers.Covers(endedField, field):
+		return paired.EndsName(kindName)
+	}
+
+	return ""
+}
 
 // A Declaration states that a release intends an entry point to succeed less often. It is part of the wire format.
 type Declaration struct {
@@ -25,15 +41,15 @@ type Declaration struct {
 	Reason uint32 `msgpack:"r"` // a hash
 }
 
-// Declare returns the declarations of a release, given its reasons by route and the changes of its handlers.
-func Declare(routes map[string]string, handlers []answers.Change) (list []Declaration) {
-	for name, why := range routes {
+// Declare returns the declarations of a release, given its reasons by entry point and the changes of its handlers.
+func Declare(reasons map[string]string, handlers []answers.Change) (list []Declaration) {
+	for name, why := range reasons {
 		list = append(list, Declaration{name, crc32.ChecksumIEEE([]byte(why))})
 	}
 
 	for _, c := range handlers {
-		if c.Why != "" && answers.Covers(errorField, c.Field) {
-			list = append(list, Declaration{c.Handler, crc32.ChecksumIEEE([]byte(c.Why))})
+		if name := waived(c.Handler, c.Field); c.Why != "" && name != "" {
+			list = append(list, Declaration{name, crc32.ChecksumIEEE([]byte(c.Why))})
 		}
 	}
 
@@ -56,8 +72,8 @@ func acceptedFor(t *ownership.Table, release string) paired.Waivers {
 	accepted := paired.Waivers{}
 
 	for difference := range answers.AcceptedFor(t, release) {
-		if handler, field := difference[0], difference[1]; answers.Covers(errorField, field) {
-			accepted.Add(handler, paired.WaiveRejections)
+		if name := waived(difference[0], difference[1]); name != "" {
+			accepted.Add(name, paired.WaiveRejections)
 		}
 	}
 

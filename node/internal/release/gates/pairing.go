@@ -31,6 +31,7 @@ type pairing struct {
 	waivers     paired.Waivers
 	declared    map[string][]Declaration // by release
 	added       []string                 // the handlers that only the new release has
+	endings     endsSampler
 
 	mu         sync.Mutex // held by [Evaluator.Run] to change the comparison, and by other goroutines to read it
 	comparison paired.Comparison
@@ -87,6 +88,10 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 	}
 
 	p.seed(history)
+
+	if ro.Undoes == 0 { // an undo may return to a release that rightly ends more
+		p.endings.sample(ro, members, reports)
+	}
 
 	if p.delayed {
 		increase[ro.To].ForgetDurations()

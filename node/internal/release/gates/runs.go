@@ -47,6 +47,8 @@ type RunsResponse struct {
 
 	Files    routestats.Files `msgpack:"f,omitempty"` // with a history or a baseline
 	Declared []Declaration    `msgpack:"d,omitempty"` // with the runs since the start
+
+	Ends map[string]packedEnds `msgpack:"e,omitempty"` // by kind, on the last page of those runs; Segue 0.6.0 sends none
 }
 
 type packedRuns struct {
@@ -72,6 +74,10 @@ func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse
 	case sinceStart:
 		r = page(ev.counters(q.Detailed), q, (*paired.Counter).Read)
 		r.Declared = ev.Declared
+
+		if !r.More {
+			r.Ends = ev.packEnds()
+		}
 	case recently:
 		r = page(ev.counters(q.Detailed), q, (*paired.Counter).Recent)
 		r.Files = ev.Routes.Files()
@@ -165,6 +171,7 @@ type reading struct {
 	runs     paired.Reading
 	files    routestats.Files
 	declared []Declaration
+	ends     endsReading
 	coarse   bool // the routes are counted as by Segue 0.5.0
 }
 
@@ -197,7 +204,9 @@ func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest
 		}
 
 		if !r.More {
-			return reading{runs: runs, files: r.Files, declared: r.Declared, coarse: q.Routes && !q.Detailed}, nil
+			ends, err := unpackEnds(r.Ends)
+
+			return reading{runs: runs, files: r.Files, declared: r.Declared, ends: ends, coarse: q.Routes && !q.Detailed}, err
 		}
 	}
 }

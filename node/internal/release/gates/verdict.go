@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,7 +45,9 @@ func (p *pairing) judge(g gate.Gate, o *gate.Observation) (f finding) {
 		f.entries = p.comparison.Latency(factor, paired.Contention{Most: o.Contention(0.9), Tail: o.Contention(0.999)})
 		result = fmt.Sprintf("no judged entry point is significantly over %d times slower", factor)
 	} else {
-		f.entries = p.comparison.Errors(rise, p.waivers)
+		f.entries = append(p.comparison.Errors(rise, p.waivers), p.endings.Findings(p.waivers)...)
+		slices.SortStableFunc(f.entries, func(a, b paired.Finding) int { return cmp.Compare(b.Status, a.Status) })
+
 		summaries := p.comparison.Summaries()
 		coverage, _ := paired.Coverage(summaries)
 		untried = p.untried(summaries)

@@ -162,6 +162,7 @@ func (w *watcher) followPairing(ctx context.Context, evaluator segue.NodeID) {
 	// Forget the last readings. If this node evaluates again, it would otherwise count all runs since then as one
 	// sample.
 	clear(p.last)
+	clear(p.endings.last)
 
 	if o := c.totals.Overview; o != nil {
 		p.inherit(o)
@@ -242,7 +243,10 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	var sampling sync.WaitGroup
 
 	if p := c.evaluation.pairing; p != nil && ro.Phase <= ownership.Baking {
-		w.ev.Cluster.Table(func(t *ownership.Table) { p.delayed = c.detours.delay(t, ro) })
+		w.ev.Cluster.Table(func(t *ownership.Table) {
+			p.delayed = c.detours.delay(t, ro)
+			p.endings.locate(t, ro)
+		})
 		sampling.Go(func() { p.sample(ctx, ro, members, time.Since(c.updatedAt)) })
 	}
 
