@@ -101,7 +101,7 @@ func (w *world) badRelease(day badDay) {
 // misbehave applies the flaw of a release to a post. It spares rehearsals, which would reject the release.
 func (w *world) misbehave(f flaw, t *node.Turn, id string, size *int) error {
 	draw := crc32.ChecksumIEEE([]byte(id))
-	if f == "" || draw%2 == 0 || t.Token() == (segue.Token{}) {
+	if f == "" || f == destroys || draw%2 == 0 || t.Token() == (segue.Token{}) {
 		return nil
 	}
 

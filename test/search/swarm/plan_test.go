@@ -40,6 +40,7 @@ type features struct {
 	Map        bool // seguemap
 	Sleepers   bool // one shard has enough idle processes to form blocks
 	Visits     bool // a kind whose idle timeout outlasts an operation
+	Reminders  bool // a kind that a bad release would destroy
 	Alarms     bool // a kind that checks its timers and Turn.Now against the true time
 	FewLanes   bool // accounts admit few concurrent callers
 	Locks      bool // a restart proves the death of the previous run

@@ -28,7 +28,7 @@ var (
 var ownSeeds = []uint64{
 	4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 373, 654, 1439, 1577, 1728, 2168, 2330, 2837, 3068, 3183, 4410, 6159, 777472, 880544,
 	87, 105, 260, 290, 1798555703, 1798556528, 1798556888, 1798558991, 20022, 20080, 20104, 20129, 20181,
-	2155, 30542, 30841, 40985, 41049,
+	2155, 30542, 30841, 40985, 41049, 11, 15, 20,
 }
 
 // chosenSeeds returns the seeds that the flags select, or else a test's own.
@@ -55,7 +55,7 @@ func TestSwarm(t *testing.T) {
 		p = withMemoryPressure(p)
 		p = withSlowDisks(withClockSkew(p))
 		p = withSuccessors(withFullStop(withFailover(p)))
-		p = withRequiredStore(p)
+		p = withDestructiveRelease(withRequiredStore(p))
 		p = withVersions(p) // no step may follow its own, because no later release would keep its schemas
 		p = withStanding(withCrashLoop(p))
 
