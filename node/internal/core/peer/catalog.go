@@ -35,7 +35,7 @@ type Catalog struct {
 }
 
 // MessageName qualifies a message with its kind. That is also the name of its schema.
-func MessageName(kind, message string) string { return kind + "." + message }
+func MessageName(kindName, message string) string { return kindName + "." + message }
 
 // A support says whether a node can run a message.
 type support uint8
