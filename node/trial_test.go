@@ -165,6 +165,21 @@ func TestKeptFailuresCanBeCanceledAndHoldNothingUp(t *testing.T) {
 	})
 }
 
+func TestANodeKeepsALimitedAmountOnTrial(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const fitting = 64 // of half a MiB each
+
+		m := newMailTrial(t, false, retryEvery(time.Second, 1))
+		for i := range fitting + 2 {
+			m.order(fmt.Sprint("mailer/", i), mailOrder{Send: []string{strings.Repeat("x", 512<<10)}})
+			m.Advance(100 * time.Millisecond)
+		}
+
+		wantDeadMail(t, m.Node(0), 2, "")
+	})
+}
+
 func TestAnEndOnTrialAddsNoDeadLetter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

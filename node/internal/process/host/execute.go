@@ -70,7 +70,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 		ran.unserved = e.Request.Body.Name
 	}
 
-	told = true
+	told, ran.untimed = true, ran.called && numbered(e) && h.keepsMany(p)
 	h.endTurn(p, stay, e, &res)
 	h.observers.ended(p, &ran, &res)
 }
@@ -284,9 +284,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 		return refuse(err)
 	}
 
-	if t.ended && p.State != nil {
-		h.observers.ending(p)
-	}
+	h.observers.ending(p, t.ended)
 
 	if p.State == nil && h.Created != nil {
 		h.Created(t.state)
@@ -513,6 +511,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 type measurement struct {
 	handler           *kind.Handler // nil if none ran
 	called, succeeded bool
+	untimed           bool   // its duration is reported as 0; see [Host.keepsMany]
 	unserved          string // the message of a call that was refused before its handler
 	fired             firing // the timer whose handler is running
 }

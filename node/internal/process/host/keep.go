@@ -54,16 +54,34 @@ func (h *Host) keptHere(p *process, id string) (_ keepNote, own bool) {
 	return keepNote{}, false
 }
 
-// mayKeep reports whether the release is on trial, and p has room for a further failure. Without that limit, a service whose
-// handlers fail on purpose would fill its memory in a long bake.
+// Without limits, a service whose handlers fail on purpose would fill its memory in a long bake.
+const (
+	maxKeptBytes = 32 << 20 // on one node in one trial; the limits of held messages apply to each process
+	keptOverhead = 256      // the bytes of a timer and its note
+	manyKept     = 64       // from this number on, kept timers take noticeable time to encode in each write
+)
+
+// mayKeep reports whether the release is on trial, and there is room for a further failure of p.
 func (h *Host) mayKeep(p *process) bool {
-	if h.trial.Load() == nil {
+	t := h.trial.Load()
+	if t == nil {
 		return false
 	}
 
 	_, kept := p.backlogs()
 
-	return !kept.full()
+	return !kept.full() && t.keptBytes.Load() < maxKeptBytes
+}
+
+// keepsMany reports whether a trial slows the turns of p, which is no fault of the release.
+func (h *Host) keepsMany(p *process) bool {
+	if h.trial.Load() == nil || len(p.Notes()) < manyKept {
+		return false
+	}
+
+	_, kept := p.backlogs()
+
+	return kept.count >= manyKept
 }
 
 // keep sets a failed timer or message again, for another release. The lock of p is held.
@@ -77,6 +95,8 @@ func (h *Host) keep(p *process, f firing, reason string) {
 
 	if next := p.timers[f.id]; next != nil && f.period > 0 {
 		note.kept.wait = time.Duration(next.due - t.due)
+	} else if trial := h.trial.Load(); trial != nil {
+		trial.keptBytes.Add(int64(keptOverhead + len(t.body.Bytes) + len(note.kept.reason)))
 	}
 
 	p.setRetryNote(t.id, note)

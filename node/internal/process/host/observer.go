@@ -28,6 +28,8 @@ type Observer struct {
 	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)
 	// Ended is called when the outcome of a handler's turn has been reported. The next turn may have begun.
 	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
+	// Slowed is called in addition for a turn that a [Trial] has slowed. Ended then gets a duration of 0.
+	Slowed func(took time.Duration)
 	// Ending is called when a handler ends a process that existed before its turn.
 	Ending func(shard segue.ShardID, addr segue.Address)
 	// Finished is called after every turn, without the lock of the shard. The next turn may have begun.
@@ -103,9 +105,18 @@ func (list observers) panicked(id kind.FuncID, err error) {
 }
 
 func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
+	took := res.Took
+	if ran.untimed {
+		took = 0
+	}
+
 	for _, o := range list {
 		if o.Ended != nil && ran.handler != nil {
-			o.Ended(p.shard, p.Addr, ran.handler, res.Took, ran.succeeded)
+			o.Ended(p.shard, p.Addr, ran.handler, took, ran.succeeded)
+		}
+
+		if o.Slowed != nil && ran.untimed {
+			o.Slowed(res.Took)
 		}
 
 		if o.Unserved != nil && ran.unserved != "" {
@@ -114,7 +125,11 @@ func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
 	}
 }
 
-func (list observers) ending(p *process) {
+func (list observers) ending(p *process, ends bool) {
+	if !ends || p.State == nil {
+		return
+	}
+
 	for _, o := range list {
 		if o.Ending != nil {
 			o.Ending(p.shard, p.Addr)

@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
@@ -14,6 +15,8 @@ type Trial struct {
 	Former string // the release
 	// Options returns the options of the former release's kinds, or nil if they are unknown.
 	Options func() map[string]kind.Options
+
+	keptBytes atomic.Int64
 
 	mu       sync.Mutex                  // guards the fields below
 	early    map[string]uint64           // by kind; see [Trial.EarlyExpiries]
