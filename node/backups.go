@@ -96,7 +96,8 @@ func (c Config) validBackups() error {
 	p := &c.Backups
 
 	if p.Keep < 0 || p.Keep > maxBackupKeep || p.MaxAge < 0 {
-		errs = append(errs, fmt.Errorf("backup-keep is %d,%v: give a count from 1 to %d and a positive age", p.Keep, p.MaxAge, maxBackupKeep))
+		errs = append(errs, fmt.Errorf("backup-keep is %d,%v: give a count from 1 to %d and a positive age",
+			p.Keep, p.MaxAge, maxBackupKeep))
 	}
 
 	if maxAge := cmp.Or(p.MaxAge, DefaultBackupMaxAge); p.Every != 0 && (p.Every < time.Minute || p.Every > maxAge) {

@@ -40,7 +40,9 @@ func (b OneBackup) Diff(context.Context, *admin.DiffRequest, func(string)) (admi
 
 	return admin.Diff{
 		Backup: b.kept(), Changed: 1, Ended: 1, Unknown: 1,
-		Fields: []admin.FieldDiff{{Field: "campaign.Title", Processes: 1, Example: "campaign/forest", Before: title.Before, After: title.After}},
+		Fields: []admin.FieldDiff{
+			{Field: "campaign.Title", Processes: 1, Example: "campaign/forest", Before: title.Before, After: title.After},
+		},
 		Processes: []admin.ProcessDiff{
 			{Process: "campaign/forest", Change: admin.ChangeState, Changes: []admin.StateChange{title}, ChangeCount: 1},
 			{Process: "campaign/lake", Change: admin.ChangeEnded},
@@ -64,6 +66,8 @@ func (b OneBackup) Restore(_ context.Context, r *admin.KeptRestoreRequest, _ fun
 
 	return admin.Restore{
 		Phase: admin.RestoreDone, Percent: 100, Partial: partial,
-		Backup: admin.Backup{ID: kept.ID, Cluster: "example", Releases: kept.Releases, Started: kept.Started, Processes: 3, Bytes: kept.Bytes},
+		Backup: admin.Backup{
+			ID: kept.ID, Cluster: "example", Releases: kept.Releases, Started: kept.Started, Processes: 3, Bytes: kept.Bytes,
+		},
 	}, nil
 }

@@ -53,6 +53,12 @@ const InvalidState = "invalid state for"
 // IsInvalidState recognizes [InvalidState].
 func IsInvalidState(detail string) bool { return strings.Contains(detail, InvalidState) }
 
+// BackupRunning begins the error of a node that takes part in another backup.
+const BackupRunning = "another backup is running"
+
+// IsBackupRunning recognizes [BackupRunning].
+func IsBackupRunning(detail string) bool { return strings.Contains(detail, BackupRunning) }
+
 // A Doubt begins the stored reason of a dead letter that an operator must judge after a partial restore.
 type Doubt string
 

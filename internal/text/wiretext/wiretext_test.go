@@ -42,6 +42,7 @@ func TestTextsAreAsReleased(t *testing.T) {
 		"unknown":    {segue.ErrOutcomeUnknown.Error(), wiretext.MayHaveRun},
 		"poison":     {wiretext.PoisonRequest, wiretext.IsPoisonRequest},
 		"crash":      {wiretext.HandlerCrash("add"), func(s string) bool { return wiretext.IsHandlerCrash(s, "add") }},
+		"backup":     {wiretext.BackupRunning, wiretext.IsBackupRunning},
 		"invalid":    {wiretext.InvalidState, wiretext.IsInvalidState},
 		"delivery":   {string(wiretext.DoubtfulDelivery), wiretext.DoubtfulDelivery.Begins},
 		"sender":     {string(wiretext.DoubtfulSender), wiretext.DoubtfulSender.Begins},

@@ -113,7 +113,8 @@ func (a *app) adviseOnBackups(all *admin.KeptBackups) {
 // backupRefFlags adds the flags that name a kept backup.
 func backupRefFlags(cmd *cobra.Command, ref *admin.BackupRef) {
 	cmd.Flags().StringVar(&ref.Backup, "backup", "", "use the cluster's backup with this `ID`")
-	cmd.Flags().Uint64Var((*uint64)(&ref.BeforeRollout), "before-rollout", 0, "use the cluster's backup from before the rollout with this `number`")
+	cmd.Flags().Uint64Var((*uint64)(&ref.BeforeRollout), "before-rollout", 0,
+		"use the cluster's backup from before the rollout with this `number`")
 	cmd.MarkFlagsMutuallyExclusive("backup", "before-rollout")
 }
 
@@ -123,7 +124,8 @@ func selectionFlags(cmd *cobra.Command, keys, prefixes, kinds, changed *[]string
 	f.StringArrayVar(keys, "key", nil, "select the process `KIND/KEY` (repeatable)")
 	f.StringArrayVar(prefixes, "prefix", nil, "select the processes that start with `KIND/PREFIX` (repeatable)")
 	f.StringArrayVar(kinds, "kind", nil, "select the processes of `KIND` (repeatable)")
-	f.StringArrayVar(changed, "changed", nil, "select only the processes in which `KIND.FIELD` differs from the cluster's backup (repeatable)")
+	f.StringArrayVar(changed, "changed", nil,
+		"select only the processes in which `KIND.FIELD` differs from the cluster's backup (repeatable)")
 }
 
 func parseKeys(keys []string) {

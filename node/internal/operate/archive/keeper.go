@@ -249,7 +249,8 @@ func (k *Keeper) HandOver(ctx context.Context) (release func(context.Context)) {
 	default:
 	}
 
-	began, read, lastRead := time.Now(), k.partsRead.Load(), time.Now()
+	began := time.Now()
+	read, lastRead := k.partsRead.Load(), began
 
 	for len(files) > 0 {
 		s = k.survey(ctx)

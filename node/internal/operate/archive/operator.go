@@ -148,12 +148,15 @@ func (k *Keeper) Restore(ctx context.Context, q *admin.KeptRestoreRequest, say f
 		return result, err
 	}
 
-	o := admin.RestoreOptions{DryRun: true, ParkUnreadable: q.ParkUnreadable, Select: selected, Timers: cmp.Or(q.Timers, admin.TimersOriginal)}
+	o := admin.RestoreOptions{
+		DryRun: true, ParkUnreadable: q.ParkUnreadable, Select: selected, Timers: cmp.Or(q.Timers, admin.TimersOriginal),
+	}
 
 	restore := func(in *backupfile.Reader) (err error) {
 		result, err = k.Backups.Restore(ctx, in, o, func(uint64) { say(string(admin.RestoreStarting)) })
 		result.Backup = admin.Backup{
-			ID: from.ID, Cluster: in.Header.Cluster, Releases: from.shown().Releases, Started: in.Header.Started, Expected: in.Header.Expected,
+			ID: from.ID, Cluster: in.Header.Cluster, Releases: from.shown().Releases,
+			Started: in.Header.Started, Expected: in.Header.Expected,
 			Processes: in.Totals.Processes, Parked: in.Totals.Parked, Poisoned: in.Totals.Poisoned, Bytes: in.Totals.Bytes,
 		}
 

@@ -115,8 +115,9 @@ func (k *Keeper) try(
 func (k *Keeper) await(ctx context.Context, taker *holder, o *Order, progress func(uint64)) Progress {
 	for {
 		a, err := k.ask(ctx, taker.Node, &Request{Take: o})
+		err = cmp.Or(err, ctx.Err())
 
-		switch err = cmp.Or(err, ctx.Err()); {
+		switch {
 		case err != nil:
 			return Progress{Failure: wire.Clip("failed to reach the node that takes it: "+err.Error(), maxFailure)}
 		case a.Progress.Failure != "":
@@ -186,7 +187,8 @@ func (k *Keeper) Status() *admin.BackupStatus {
 
 	if newest := s.newest(); newest.ID != "" {
 		age := max(k.Lifecycle.Time().Sub(newest.Started), time.Millisecond)
-		status.Newest, status.AgeMS, status.Unread = newest.ID, age.Milliseconds(), newest.Unread
+		status.Newest, status.Unread = newest.ID, newest.Unread
+		status.AgeMS = age.Milliseconds()
 		status.Overdue = every > 0 && age > 2*every+overdueAfter
 	}
 

@@ -98,7 +98,8 @@ func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
 	}
 
 	t := k.tasks.find(o.Key, func(ctx context.Context, t *task) {
-		t.job.ID, t.job.Occasion, t.job.Scope = backup.NewJobID(k.Lifecycle.Time().Time), o.Occasion, o.Scope
+		t.job.ID = backup.NewJobID(k.Lifecycle.Time().Time)
+		t.job.Occasion, t.job.Scope = o.Occasion, o.Scope
 
 		if err := k.write(ctx, &t.job); err != nil {
 			t.result.Failure = wire.Clip(err.Error(), maxFailure)
@@ -212,7 +213,9 @@ func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
 
 		next := note.Value // a backup of some processes does not make up for a failed one
 		if result.Failure != "" || o.Scope.All() {
-			next = notes.BackupOutcome{Rollout: o.Occasion.Rollout, To: o.Occasion.To, At: k.Lifecycle.Time().UnixMilli(), Failure: result.Failure}
+			next = notes.BackupOutcome{
+				Rollout: o.Occasion.Rollout, To: o.Occasion.To, At: k.Lifecycle.Time().UnixMilli(), Failure: result.Failure,
+			}
 		}
 
 		_, err := note.Update(ctx, k.Cluster, next)

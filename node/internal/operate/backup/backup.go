@@ -154,7 +154,8 @@ func (r *run) prepare() (header backupfile.Header, err error) {
 	header.Losses = r.losses.shards
 
 	if r.job != nil {
-		header.ID, header.Occasion, header.Scope = r.job.ID, r.job.Occasion, r.job.Scope
+		header.ID = r.job.ID
+		header.Occasion, header.Scope = r.job.Occasion, r.job.Scope
 		r.job.Expected.Store(header.Expected)
 	}
 

@@ -3,11 +3,11 @@ package backup
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
@@ -169,16 +169,13 @@ func (b *Barrier) hold(coordinator segue.NodeID, q *HoldRequest) (a HoldResponse
 	return a, nil
 }
 
-// runningText is the same in all versions of Segue.
-const runningText = "another backup is running"
-
 // running returns the error for a backup that must give way to the one with this ID. Only a [Job] is worth waiting for.
 func running(id string) error {
 	if isJob(id) {
-		return fmt.Errorf("%s: %w", runningText, segue.ErrBusy)
+		return fmt.Errorf("%s: %w", wiretext.BackupRunning, segue.ErrBusy)
 	}
 
-	return fmt.Errorf("%s; try again when it has ended: %w", runningText, segue.ErrRefused)
+	return fmt.Errorf("%s; try again when it has ended: %w", wiretext.BackupRunning, segue.ErrRefused)
 }
 
-func isRunning(err error) bool { return err != nil && strings.Contains(err.Error(), runningText) }
+func isRunning(err error) bool { return err != nil && wiretext.IsBackupRunning(err.Error()) }

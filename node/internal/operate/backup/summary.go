@@ -71,7 +71,7 @@ func (s *Summary) addFields(d *Difference) {
 		}
 
 		if process := d.Process.String(); !known || process < f.Example { // the example does not depend on the order
-			f.Field, f.Example, f.Before, f.After = name, process, c.Before, c.After
+			f = admin.FieldDiff{Field: name, Processes: f.Processes, Example: process, Before: c.Before, After: c.After}
 		}
 
 		f.Processes++

@@ -9,7 +9,8 @@ import (
 var (
 	backupAge = prometheus.NewDesc("segue_backup_age_seconds",
 		"Age of the newest backup of all processes that the cluster keeps; absent if there is none.", nil, nil)
-	backupFailing = prometheus.NewDesc("segue_backup_failing", "1 while the latest backup that the cluster tried to take has failed.", nil, nil)
+	backupFailing = prometheus.NewDesc("segue_backup_failing",
+		"1 while the latest backup that the cluster tried to take has failed.", nil, nil)
 	backupOverdue = prometheus.NewDesc("segue_backup_overdue",
 		"1 while the newest backup is older than twice --backup-every and ten minutes.", nil, nil)
 )
