@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/operate/backup"
 )
@@ -132,6 +133,10 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 		f       File
 	)
 
+	if err := k.unserved(); err != nil {
+		return err
+	}
+
 	defer watcher.Wait()
 
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -197,6 +202,18 @@ func (k *Keeper) overtaken(o *backupfile.Occasion) (err error) {
 	k.Cluster.Table(func(t *ownership.Table) {
 		if o.Rollout != 0 && t.NextRevision() > o.Rollout {
 			err = fmt.Errorf("rollout %d has started", o.Rollout)
+		}
+	})
+
+	return err
+}
+
+// unserved returns an error if shards are with a release that may not read them. A backup would stall, and delay the rollout that
+// ends this outage.
+func (k *Keeper) unserved() (err error) {
+	k.Cluster.Table(func(t *ownership.Table) {
+		if shards, release := rights.Read(t).Unserved(); shards > 0 {
+			err = fmt.Errorf("release %s holds shards but is not approved, so their processes cannot be read", release)
 		}
 	})
 
