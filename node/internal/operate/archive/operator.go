@@ -208,7 +208,7 @@ func (k *Keeper) selection(
 
 		return k.Backups.Diff(ctx, in, &admin.DiffRequest{Keys: q.Keys, Prefixes: q.Prefixes, Kinds: q.Kinds, Changed: q.Changed},
 			func(d *backup.Difference) {
-				if d.Change == admin.ChangeState {
+				if d.Change == admin.ChangeState || d.Staged {
 					s.Keys = append(s.Keys, d.Process.String())
 				} else if d.Change == admin.ChangeUnknown {
 					unknown = fmt.Sprintf(", but some such as %s cannot be compared (%s)", d.Process, d.Reason)

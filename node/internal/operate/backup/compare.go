@@ -26,6 +26,7 @@ type Difference struct {
 	Process segue.Address
 	Change  admin.Change // empty if it does not differ
 	Reason  string       // for [admin.ChangeUnknown]
+	Staged  bool         // an interrupted restore of this backup holds it; set only if the request names changed fields
 }
 
 // Diff compares the selected processes with a backup. It calls each for every process that exists on either side; calls do not overlap.
@@ -49,6 +50,11 @@ func (s *Service) Diff(ctx context.Context, in *backupfile.Reader, q *admin.Diff
 		d, err := s.compare(ctx, p)
 		if err != nil {
 			return err
+		}
+
+		if len(q.Changed) > 0 && d.Change == admin.ChangeUnknown {
+			a, err := s.queryWithin(ctx, briefPatience, p.Address, &operator.BackupQuery{Staging: true})
+			d.Staged = err == nil && a.Staging.Backup == in.Header.ID+partialMark
 		}
 
 		if len(q.Changed) > 0 && d.Change != admin.ChangeUnknown && !d.differsIn(q.Changed) {

@@ -17,6 +17,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
+// partialMark follows the ID of the backup in a staged process, so that a full restore does not mistake it for its own progress.
+const partialMark = "/partial"
+
 // A partial is one attempt to restore some processes of a backup into a running cluster. It stages all of them
 // before it releases (starts) any, so that no timer or message of a restored process reaches one that is yet to be
 // restored. Unlike a full restore, it stores no progress: a later attempt treats a process that is still staged as
@@ -342,7 +345,7 @@ func (p *partial) keep(addr segue.Address, conflict bool) {
 }
 
 func (p *partial) send(ctx context.Context, addr segue.Address, q *operator.RecoverStep) (reply handoff.Body, _ error) {
-	q.Step.Backup = p.in.Header.ID + "/partial" // so that a full restore does not mistake this for its own progress
+	q.Step.Backup = p.in.Header.ID + partialMark
 
 	b, err := wire.Marshal(q)
 	if err == nil {
