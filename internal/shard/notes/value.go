@@ -57,6 +57,15 @@ type BackupOutcome struct {
 	To      string         `json:"to,omitempty"`      // the release of that rollout
 	At      int64          `json:"at"`                // Unix milliseconds
 	Failure string         `json:"failure,omitempty"`
+
+	Restore UnfinishedRestore `json:"restore,omitzero"`
+}
+
+// An UnfinishedRestore has passed its backup and may have replaced processes, but has not succeeded.
+type UnfinishedRestore struct {
+	From string `json:"from"`           // ID of the backup that it restores
+	Undo string `json:"undo,omitempty"` // ID of the backup before it; empty if that failed
+	At   int64  `json:"at"`             // Unix milliseconds
 }
 
 // A BuildID is a digest of a release's schemas, a space, and its name. Shared stores hold the same text.

@@ -170,7 +170,7 @@ func newArchive(policy archive.Policy, c *core.Subsystem, backups *backup.Servic
 	keeper := archive.New(archive.Config{
 		Policy: policy, Cluster: c.Cluster, Lifecycle: c.Lifecycle, Peers: c.Peers, Backups: backups, Log: c.Log,
 	})
-	backups.Safeguard = keeper.BeforeRestore
+	backups.Safeguard, backups.Restored = keeper.Safeguard, keeper.Restored
 
 	archive.OpArchive.Handle(c.Mux, keeper.Serve)
 	c.Metrics.Registry.MustRegister(collector.Backups(keeper.Status))

@@ -230,9 +230,8 @@ func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
 
 		next := note.Value // a backup of some processes does not make up for a failed one
 		if result.Failure != "" || o.Scope.All() {
-			next = notes.BackupOutcome{
-				Rollout: o.Occasion.Rollout, To: o.Occasion.To, At: k.Lifecycle.Time().UnixMilli(), Failure: result.Failure,
-			}
+			next.Rollout, next.To = o.Occasion.Rollout, o.Occasion.To
+			next.At, next.Failure = k.Lifecycle.Time().UnixMilli(), result.Failure
 		}
 
 		_, err := note.Update(ctx, k.Cluster, next)

@@ -100,7 +100,7 @@ func (p *partial) safeguard(ctx context.Context) (id, failure string) {
 		scope = &p.in.Header.Scope
 	}
 
-	id, err := p.svc.Safeguard(ctx, scope)
+	id, err := p.svc.Safeguard(ctx, p.in.Header.ID, scope)
 	if err != nil {
 		return "", err.Error()
 	}
@@ -141,6 +141,9 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	p.pair()
 
 	err = firstError(err, p.releaseAll(ctx, progress))
+	if err == nil && p.overwrite == operator.Present {
+		r.svc.Restored(ctx, r.in.Header.ID)
+	}
 
 	r.svc.Log.WarnContext(ctx, "restored processes from a backup", "backup", r.in.Header.ID,
 		"recreated", result.Recreated.Count, "replaced", result.Replaced.Count, "removed", result.Removed.Count,
