@@ -34,7 +34,7 @@ type KeptBackup struct {
 	// Unread counts those of the processes that could not be read. The backup has them as poisoned ones without a state.
 	Unread uint64 `json:"unread,omitempty"`
 	Bytes  uint64 `json:"bytes"`
-	// Incomplete is set if the cluster had unaccepted losses, and Partial if the backup has only the selection of a restore.
+	// Incomplete is set if the cluster had unaccepted losses, and Partial if the backup has only what a restore changed.
 	Incomplete bool     `json:"incomplete,omitempty"`
 	Partial    bool     `json:"partial,omitempty"`
 	Nodes      []string `json:"nodes"` // names of the nodes that have it

@@ -39,8 +39,8 @@ type PartialRestore struct {
 	// It is counted before the restore, and is absent from nodes of Segue 0.6.0.
 	Reverted *RestoredProcesses `json:"reverted,omitempty"`
 	Removed  RestoredProcesses  `json:"removed,omitzero"` // created since the backup
-	// Undo is the ID of the [KeptBackup] with the selected processes from just before the restore. NoUndo says why there is none,
-	// although the restore could discard writes.
+	// Undo is the ID of the [KeptBackup] with the changed processes from just before the restore. To undo the restore, restore all
+	// of it with RemoveCreated. NoUndo says why there is no such backup.
 	Undo   string `json:"undo,omitempty"`
 	NoUndo string `json:"no_undo,omitempty"`
 }

@@ -84,7 +84,7 @@ func gapsOf(b *admin.KeptBackup) string {
 	var gaps []string
 
 	if b.Partial {
-		gaps = append(gaps, "all but the selection")
+		gaps = append(gaps, "all that the restore left alone")
 	}
 
 	if b.Incomplete {

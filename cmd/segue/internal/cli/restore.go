@@ -22,7 +22,7 @@ const restoreHelp = "Restore from a FILE, or from a backup that the cluster has 
 	"--lost and --missing restore into a running cluster and never discard a write. --key, --prefix and\n" +
 	"--kind narrow them down. On their own, these three, --changed and --all replace the selected processes\n" +
 	"and discard their writes since the backup; --dry-run counts those that lose any. If the cluster takes\n" +
-	"backups, it first saves the selected processes, and the result says how to undo the restore.\n\n" +
+	"backups, it first saves the processes that change, and the result says how to undo the restore.\n\n" +
 	"With a retained copy, --lost also replaces the processes that resumed from an older copy. It keeps\n" +
 	"those that were written since, and lists them as conflicts.\n\n" +
 	"If a restore is interrupted, run it again. Exits with 3 and changes nothing if the file is damaged, the\n" +

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
@@ -19,13 +19,13 @@ func (k *Keeper) Safeguard(ctx context.Context, from string, scope *backupfile.S
 	first := notes.Backups.Current(k.Cluster).Value.Restore
 
 	if first.From == from && k.Lifecycle.Time().Sub(time.UnixMilli(first.At)) < outcomeLasts {
-		switch repeats, err := k.covers(ctx, first.Undo, scope); {
-		case err != nil:
-			_, _ = k.BeforeRestore(ctx, scope) // it saves the processes that are not replaced yet, and reports its own failure
-
-			return "", fmt.Errorf("an interrupted restore may have replaced some processes already: %w", err)
-		case repeats:
+		all, some, err := k.covers(ctx, first.Undo, scope)
+		if all {
 			return first.Undo, nil
+		}
+
+		if some || err != nil {
+			return "", k.backUpRest(ctx, scope, first.Undo, err)
 		}
 	}
 
@@ -44,55 +44,55 @@ func (k *Keeper) Restored(ctx context.Context, from string) {
 	}
 }
 
-// covers reports whether a backup has all processes of a scope.
-func (k *Keeper) covers(ctx context.Context, id string, scope *backupfile.Scope) (all bool, _ error) {
+// backUpRest saves the processes that an interrupted restore has not replaced yet, and returns why no single backup undoes the restore.
+func (k *Keeper) backUpRest(ctx context.Context, scope *backupfile.Scope, first string, unusable error) error {
+	const interrupted = "an interrupted restore may have replaced some processes already"
+
+	id, err := k.BeforeRestore(ctx, scope)
+	if err := cmp.Or(unusable, err); err != nil {
+		return fmt.Errorf("%s: %w", interrupted, err)
+	}
+
+	return fmt.Errorf("%s; to undo both, restore backup %s and then %s", interrupted, id, first)
+}
+
+// covers reports whether a backup has all processes of a scope, and whether it may have some.
+func (k *Keeper) covers(ctx context.Context, id string, scope *backupfile.Scope) (all, some bool, _ error) {
 	if id == "" {
-		return false, errors.New("its backup failed")
+		return false, false, errors.New("its backup failed")
 	}
 
 	from, err := k.find(ctx, admin.BackupRef{Backup: id})
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 
 	err = k.pass(ctx, from, "", func(string) {}, func(in *backupfile.Reader) error {
 		has := &in.Header.Scope
-		all = has.All() || (!scope.All() && subset(scope.Keys, has.Keys) && subset(scope.Prefixes, has.Prefixes) && subset(scope.Kinds, has.Kinds))
+		keys, patterns := common(scope.Keys, has.Keys), common(scope.Prefixes, has.Prefixes)+common(scope.Kinds, has.Kinds)
+
+		all = has.All() || (!scope.All() && keys+patterns == len(scope.Keys)+len(scope.Prefixes)+len(scope.Kinds))
+		some = keys > 0 || scope.All() || len(scope.Prefixes)+len(scope.Kinds)+len(has.Prefixes)+len(has.Kinds) > 0
 
 		return nil
 	})
 
-	return all, err
+	return all, some, err
 }
 
-func subset(some, all []string) bool {
-	all = slices.Sorted(slices.Values(all))
+// common counts the elements of a list that another has too.
+func common(list, other []string) (n int) {
+	slices.Sort(other)
 
-	return !slices.ContainsFunc(some, func(s string) bool {
-		_, found := slices.BinarySearch(all, s)
+	for _, s := range list {
+		if _, found := slices.BinarySearch(other, s); found {
+			n++
+		}
+	}
 
-		return !found
-	})
+	return n
 }
 
 func (k *Keeper) noteRestore(ctx context.Context, r notes.UnfinishedRestore) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-
-	for {
-		note := notes.Backups.Current(k.Cluster)
-		next := note.Value
-		next.Restore = r
-
-		_, err := note.Update(ctx, k.Cluster, next)
-		if err == nil {
-			return
-		}
-
-		if !clock.Pause(ctx, tick/4) {
-			k.Log.WarnContext(ctx, "failed to record the progress of a restore", "err", err)
-
-			return
-		}
-	}
+	k.amend(ctx, func(o *notes.BackupOutcome) { o.Restore = r })
 }

@@ -222,17 +222,24 @@ func (k *Keeper) unserved() (err error) {
 
 // record writes the outcome of an order to the Raft log.
 func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
+	k.amend(ctx, func(next *notes.BackupOutcome) {
+		if result.Failure != "" || o.Scope.All() { // a backup of some processes does not make up for a failed one
+			next.Rollout, next.To = o.Occasion.Rollout, o.Occasion.To
+			next.At, next.Failure = k.Lifecycle.Time().UnixMilli(), result.Failure
+		}
+	})
+}
+
+// amend changes the note, which also makes all nodes list their backups.
+func (k *Keeper) amend(ctx context.Context, change func(*notes.BackupOutcome)) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
 	for {
 		note := notes.Backups.Current(k.Cluster)
+		next := note.Value
 
-		next := note.Value // a backup of some processes does not make up for a failed one
-		if result.Failure != "" || o.Scope.All() {
-			next.Rollout, next.To = o.Occasion.Rollout, o.Occasion.To
-			next.At, next.Failure = k.Lifecycle.Time().UnixMilli(), result.Failure
-		}
+		change(&next)
 
 		_, err := note.Update(ctx, k.Cluster, next)
 		if err == nil {
@@ -240,7 +247,7 @@ func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
 		}
 
 		if !clock.Pause(ctx, tick/4) {
-			k.Log.WarnContext(ctx, "failed to record the outcome of a backup", "err", err)
+			k.Log.WarnContext(ctx, "failed to record the outcome of a backup or restore", "err", err)
 
 			return
 		}

@@ -110,7 +110,11 @@ func mayHave(kind string, fields []string) bool {
 
 func (d *Difference) differsIn(fields []string) bool {
 	return slices.ContainsFunc(d.Fields, func(c statejson.Change) bool {
-		return slices.ContainsFunc(fields, func(field string) bool { return within(fieldName(d.Process.Kind, &c), field) })
+		return slices.ContainsFunc(fields, func(field string) bool {
+			changed := fieldName(d.Process.Kind, &c)
+
+			return within(changed, field) || (within(field, changed) && (c.Before == "null" || c.After == "null")) // as for a nil pointer
+		})
 	})
 }
 

@@ -97,7 +97,7 @@ func (s *Service) mayRemove(h *backupfile.Header) (err error) {
 		}
 	})
 
-	if h.Lossy() {
+	if onlyKeys := len(h.Scope.Keys) > 0 && len(h.Scope.Prefixes)+len(h.Scope.Kinds) == 0; h.Lossy() && !onlyKeys { // an undo names its keys
 		err = errors.New("lacks lost processes")
 	}
 
@@ -112,6 +112,8 @@ func (s *Service) mayRemove(h *backupfile.Header) (err error) {
 // removeCreated deletes the selected processes that the backup lacks. A dry run only lists them.
 func (p *partial) removeCreated(ctx context.Context) (err error) {
 	p.created, err = p.svc.createdSince(ctx, &p.in.Header, &p.saved, p.selection, &p.losses)
+	p.created = slices.DeleteFunc(p.created, p.unchecked)
+
 	if err := firstError(err, p.selection.unmatched()); err != nil || p.options.DryRun {
 		return err
 	}

@@ -31,6 +31,7 @@ type partial struct {
 	overwrite operator.Presence
 	saved     census          // the selected processes of the backup, if created ones are to be removed
 	created   []segue.Address // the selected processes that the backup lacks, likewise
+	checked   *check          // of the preceding dry run; nil if there was none
 	losses    losses
 	salt      string // yields new IDs for resent messages; empty if a node lacks [operator.Rewind]
 
@@ -88,26 +89,6 @@ func (r *restore) newPartial(ctx context.Context) (p *partial, err error) {
 	return p, err
 }
 
-// safeguard backs up the selected processes if the restore may discard their writes. It returns the ID of that backup, or why there
-// is none.
-func (p *partial) safeguard(ctx context.Context) (id, failure string) {
-	if p.options.DryRun || p.overwrite != operator.Present {
-		return "", ""
-	}
-
-	scope := scopeOf(p.options.Select)
-	if scope.All() {
-		scope = &p.in.Header.Scope
-	}
-
-	id, err := p.svc.Safeguard(ctx, p.in.Header.ID, scope)
-	if err != nil {
-		return "", err.Error()
-	}
-
-	return id, ""
-}
-
 func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.PartialRestore, error) {
 	p, err := r.newPartial(ctx)
 	if err != nil {
@@ -127,6 +108,10 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	result.Undo, result.NoUndo = undo, noUndo
 
 	if r.options.DryRun {
+		if err == nil {
+			p.remember()
+		}
+
 		return result, err
 	}
 
@@ -141,7 +126,7 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	p.pair()
 
 	err = firstError(err, p.releaseAll(ctx, progress))
-	if err == nil && p.overwrite == operator.Present {
+	if err == nil && p.overwrite != operator.Lost {
 		r.svc.Restored(ctx, r.in.Header.ID)
 	}
 

@@ -98,7 +98,7 @@ func (r *restore) chooseTimers(ctx context.Context) error {
 // whole restores all processes into an empty cluster.
 func (r *restore) whole(ctx context.Context, released func(uint64)) error {
 	if !r.in.Header.Scope.All() {
-		return fmt.Errorf("the backup has only the processes that a restore had selected; use --all to restore those: %w", segue.ErrRefused)
+		return fmt.Errorf("the backup has only the processes that a restore changed; use --all to restore those: %w", segue.ErrRefused)
 	}
 
 	if lossy := len(r.in.Header.Losses); lossy > 0 && !r.options.AcceptLosses {

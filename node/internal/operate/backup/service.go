@@ -59,6 +59,7 @@ type Service struct {
 
 	current   atomic.Pointer[run] // the backup that this node coordinates
 	restoring atomic.Bool
+	checked   atomic.Pointer[check] // of the latest dry run
 }
 
 // A Request is the wire format of a call of [OpBackup]. Exactly one field is set.
