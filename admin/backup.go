@@ -165,8 +165,8 @@ func mayReplace(path, downloaded string, processes uint64) error {
 	}
 
 	foreign := former.ClusterID != next.ClusterID
-	if former.ClusterID == "" || next.ClusterID == "" { // an empty cluster is taken to have formed since
-		foreign = former.Cluster != next.Cluster || (processes == 0 && former.Expected > 0)
+	if former.ClusterID == "" || next.ClusterID == "" { // a cluster with under half of the processes is taken to have formed since
+		foreign = former.Cluster != next.Cluster || 2*processes < former.Expected
 	}
 
 	if foreign {

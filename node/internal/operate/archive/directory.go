@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -133,7 +134,7 @@ func (d *directory) measure(ctx context.Context, partial int64) (left int64, low
 
 	d.free, d.total = space[0], space[1]
 
-	return room(bytesOf(d.files)+partial, d.free, d.total), d.free < floor(d.total), nil
+	return room(bytesOf(d.files)+partial, d.free, d.total), d.total > 0 && d.free < floor(d.total), nil
 }
 
 func (d *directory) trouble() {
@@ -241,7 +242,7 @@ func (d *directory) find(id string) (File, error) {
 		return files[i], nil
 	}
 
-	return File{}, fmt.Errorf("backup %s was deleted meanwhile: %w", id, segue.ErrRefused)
+	return File{}, fmt.Errorf("backup %s was deleted meanwhile: %w", id, segue.ErrRetry)
 }
 
 func (d *directory) pin(id string) {
@@ -251,15 +252,13 @@ func (d *directory) pin(id string) {
 	d.pinned[id] = time.Now()
 }
 
-func (d *directory) isPinned(id string) bool {
+func (d *directory) pins() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if time.Since(d.pinned[id]) >= pinLasts {
-		delete(d.pinned, id)
-	}
+	maps.DeleteFunc(d.pinned, func(_ string, since time.Time) bool { return time.Since(since) >= pinLasts })
 
-	return !d.pinned[id].IsZero()
+	return slices.Sorted(maps.Keys(d.pinned))
 }
 
 // discardIfDamaged reads a backup, and deletes it if it is damaged. The node then fetches an intact copy, if there is one.

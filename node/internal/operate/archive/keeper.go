@@ -169,13 +169,14 @@ func (k *Keeper) remove(ctx context.Context, f *File, why string) {
 	}
 }
 
-func (k *Keeper) retention() *retention {
-	r := &retention{keep: k.Keep, maxAge: k.MaxAge, now: k.Lifecycle.Time().Earliest(), failed: map[segue.Revision]bool{}}
+func (k *Keeper) retention(s *survey) *retention {
+	r := &retention{keep: k.Keep, maxAge: k.MaxAge, now: k.Lifecycle.Time().Earliest(), rollouts: map[segue.Revision]rollout{}}
+	r.widen(s)
 
 	k.Cluster.Table(func(t *ownership.Table) {
 		for i := range t.Rollouts {
 			ro := &t.Rollouts[i]
-			r.failed[ro.Revision] = ro.Phase.Ended() && ro.Phase != ownership.Completed
+			r.rollouts[ro.Revision] = rollout{to: ro.To, failed: ro.Phase.Ended() && ro.Phase != ownership.Completed}
 		}
 	})
 
@@ -187,7 +188,7 @@ func (k *Keeper) reconcile(ctx context.Context) (wait time.Duration) {
 	k.scan(ctx, segue.NodeID{})
 
 	s := k.survey(ctx)
-	kept := k.retention().kept(s.files())
+	kept := k.retention(s).kept(s.files())
 
 	wait = surveyEvery
 	if len(s.unreachable) > 0 {
@@ -195,8 +196,8 @@ func (k *Keeper) reconcile(ctx context.Context) (wait time.Duration) {
 	}
 
 	for _, self := range s.where(func(h *holder) bool { return h.Node == k.Cluster.ID() }) {
-		for _, f := range self.Files {
-			if !slices.ContainsFunc(kept, func(other File) bool { return other.ID == f.ID }) && !k.dir.isPinned(f.ID) {
+		for _, f := range self.Files { // in a shared directory, a silent node may be using the file
+			if !slices.ContainsFunc(kept, func(other File) bool { return other.ID == f.ID }) && (!k.Mounted || len(s.unreachable) == 0) {
 				k.remove(ctx, &f, "expired")
 			}
 		}
@@ -249,12 +250,16 @@ func (k *Keeper) HandOver(ctx context.Context) (release func(context.Context)) {
 	default:
 	}
 
-	began := time.Now()
+	began, limit := time.Now(), handOverLimit
+	if deadline, ok := ctx.Deadline(); ok { // the node has yet to leave
+		limit = min(limit, time.Until(deadline)/2)
+	}
+
 	read, lastRead := k.partsRead.Load(), began
 
 	for len(files) > 0 {
 		s = k.survey(ctx)
-		awaited := slices.DeleteFunc(k.retention().kept(s.files()), func(f File) bool {
+		awaited := slices.DeleteFunc(k.retention(s).kept(s.files()), func(f File) bool {
 			return !s.awaited(&f) || !slices.ContainsFunc(files, func(own File) bool { return own.ID == f.ID })
 		})
 
@@ -266,7 +271,7 @@ func (k *Keeper) HandOver(ctx context.Context) (release func(context.Context)) {
 			break
 		}
 
-		if time.Since(began) >= handOverLimit || time.Since(lastRead) >= handOverIdle || !clock.Pause(ctx, tick/4) {
+		if time.Since(began) >= limit || time.Since(lastRead) >= handOverIdle || !clock.Pause(ctx, tick/4) {
 			k.Log.WarnContext(ctx, "stopping before the remaining nodes have copied all backups", "backups", len(awaited))
 
 			break

@@ -50,9 +50,10 @@ func (k *Keeper) find(ctx context.Context, ref admin.BackupRef) (*source, error)
 	}
 
 	s := k.survey(ctx)
+	rules := k.retention(s)
 
 	for _, f := range s.files() {
-		if f.ID == ref.Backup || (ref.BeforeRollout != 0 && f.Occasion.Rollout == ref.BeforeRollout) {
+		if f.ID == ref.Backup || (ref.BeforeRollout != 0 && f.Occasion.Rollout == ref.BeforeRollout && rules.precedes(&f)) {
 			return k.sourceOf(s, &f, true), nil
 		}
 	}

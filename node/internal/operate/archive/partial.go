@@ -89,10 +89,8 @@ func (p *partial) makeRoom(bytes int64) error {
 				"enlarge the volume, or set --backup-dir: %w", p.dir.root, p.written>>20, segue.ErrStorage)
 		}
 
-		if oldest := &p.displaced[0]; !p.dir.isPinned(oldest.ID) {
-			if err := p.dir.remove(p.ctx, oldest, "a newer one needs the space"); err != nil {
-				return err
-			}
+		if err := p.dir.remove(p.ctx, &p.displaced[0], "a newer one needs the space"); err != nil {
+			return err
 		}
 
 		p.displaced = p.displaced[1:]

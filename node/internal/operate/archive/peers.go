@@ -67,7 +67,7 @@ func (k *Keeper) Serve(ctx context.Context, q *Request) (a *Response, err error)
 			err = k.dir.discardIfDamaged(ctx, &f)
 		}
 	default:
-		a.Holdings = Holdings{Keeps: k.Keep > 0, Every: k.Every}
+		a.Holdings = Holdings{Keeps: k.Keep > 0, Every: k.Every, Keep: k.Keep, MaxAge: k.MaxAge, Pinned: k.dir.pins()}
 		a.Holdings.Files, a.Holdings.Room = k.dir.holdings()
 	}
 

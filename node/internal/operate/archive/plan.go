@@ -40,6 +40,10 @@ type Holdings struct {
 	Keeps bool          `msgpack:"k"` // the node takes and copies backups
 	Room  int64         `msgpack:"r"` // bytes that it may add
 	Every time.Duration `msgpack:"e"` // its interval
+
+	Keep   int           `msgpack:"c"` // its retention
+	MaxAge time.Duration `msgpack:"a"`
+	Pinned []string      `msgpack:"p"` // IDs of the backups that operators have recently read there
 }
 
 // A holder is a member that has answered a survey.
@@ -187,11 +191,47 @@ type retention struct {
 	keep   int // of each class; 0 for any number
 	maxAge time.Duration
 	now    time.Time
-	failed map[segue.Revision]bool // rollouts that ended without being completed
+	pinned map[string]bool // by ID
+
+	rollouts map[segue.Revision]rollout
+}
+
+// A rollout is what the retention needs to know of one.
+type rollout struct {
+	to     string
+	failed bool // it has ended without being completed
+}
+
+// precedes reports whether a backup was taken for the rollout that has its number, and not for one that never started.
+func (r *retention) precedes(f *File) bool {
+	ro, known := r.rollouts[f.Occasion.Rollout]
+
+	return !known || ro.to == f.Occasion.To
+}
+
+// widen applies the most generous settings of the nodes that keep backups, and their pins. Thus all nodes agree, and none that has
+// merely joined deletes files in a shared directory.
+func (r *retention) widen(s *survey) {
+	keepers := s.where(func(h *holder) bool { return h.Keeps })
+	if r.keep == 0 && len(keepers) > 0 {
+		r.maxAge = 0
+	}
+
+	for _, h := range keepers {
+		r.keep, r.maxAge = max(r.keep, h.Keep), max(r.maxAge, h.MaxAge)
+	}
+
+	r.pinned = map[string]bool{}
+
+	for i := range s.holders {
+		for _, id := range s.holders[i].Pinned {
+			r.pinned[id] = true
+		}
+	}
 }
 
 func (r *retention) classOf(f *File) class {
-	return class{reason: f.Occasion.Reason, failed: r.failed[f.Occasion.Rollout], incomplete: f.Incomplete}
+	return class{reason: f.Occasion.Reason, failed: r.rollouts[f.Occasion.Rollout].failed || !r.precedes(f), incomplete: f.Incomplete}
 }
 
 // kept removes the expired backups from a list, which has the newest first.
@@ -199,9 +239,14 @@ func (r *retention) kept(files []File) []File {
 	counts := map[class]int{}
 
 	return slices.DeleteFunc(files, func(f File) bool {
-		counts[r.classOf(&f)]++
+		c, keep := r.classOf(&f), r.keep
+		counts[c]++
 
-		return r.now.Sub(f.Started) > r.maxAge || (r.keep > 0 && counts[r.classOf(&f)] > r.keep)
+		if f.Occasion.Rollout != 0 && keep == 1 { // the backup before a fix must not displace the one before the bad release
+			keep = 2
+		}
+
+		return !r.pinned[f.ID] && (r.now.Sub(f.Started) > r.maxAge || (keep > 0 && counts[c] > keep))
 	})
 }
 
@@ -211,7 +256,7 @@ func (r *retention) displaced(files []File, by *File) []File {
 	slices.SortFunc(files, newestFirst)
 	slices.Reverse(files)
 
-	return files[:max(len(files)-1, 0)]
+	return slices.DeleteFunc(files[:max(len(files)-1, 0)], func(f File) bool { return r.pinned[f.ID] })
 }
 
 // floor returns the free space that backups leave on a volume.

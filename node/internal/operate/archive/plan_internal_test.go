@@ -27,7 +27,7 @@ func ids(files []File) (list []string) {
 
 func TestOnlyItsOwnSeriesDisplacesABackup(t *testing.T) {
 	now := time.Date(2026, 1, 9, 0, 0, 0, 0, time.UTC)
-	r := retention{keep: 2, maxAge: 24 * time.Hour, now: now, failed: map[segue.Revision]bool{5: true, 6: true, 7: true}}
+	r := retention{keep: 2, maxAge: 24 * time.Hour, now: now, rollouts: map[segue.Revision]rollout{5: {failed: true}, 6: {failed: true}, 7: {to: "another"}}}
 
 	var files []File // newest first
 
@@ -206,7 +206,7 @@ func TestWireFormat(t *testing.T) {
 		Key: "key", Occasion: occasion, Scope: backupfile.Scope{Keys: []string{"a/1"}, Prefixes: []string{"a/2"}, Kinds: []string{"b"}},
 	}})
 	wiretest.Message(t, "response", &Response{
-		Holdings: Holdings{Files: []File{f}, Keeps: true, Room: 5, Every: time.Hour}, Bytes: []byte{1},
+		Holdings: Holdings{Files: []File{f}, Keeps: true, Room: 5, Every: time.Hour, Keep: 5, MaxAge: time.Hour, Pinned: []string{"id"}}, Bytes: []byte{1},
 		Progress: Progress{Copied: 1, Taken: "id", Failure: "why"},
 	})
 }

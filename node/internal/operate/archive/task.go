@@ -144,11 +144,13 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 
 	watcher.Go(func() { cancel(k.watch(ctx, job)) })
 
+	rules := k.retention(k.survey(ctx))
+
 	err := k.Backups.Take(ctx, job, func(ctx context.Context, h backupfile.Header) (_ *backupfile.Writer, err error) {
 		files, _ := k.dir.holdings()
 		f = describe(&h)
 
-		out, err = k.dir.create(ctx, h.ID, k.retention().displaced(files, &f))
+		out, err = k.dir.create(ctx, h.ID, rules.displaced(files, &f))
 		if err == nil {
 			w, err = backupfile.NewWriter(out, h)
 		}
