@@ -175,7 +175,11 @@ func (r *run) write(header backupfile.Header, open Opener) (err error) {
 
 	r.began, header.Started = time.Now(), s.Lifecycle.Time().UTC()
 
-	r.out, err = open(r.ctx, header)
+	err = r.job.onDisk(func() (err error) {
+		r.out, err = open(r.ctx, header)
+
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -308,7 +312,7 @@ func (r *run) await(ctx context.Context, addr segue.Address, reply *operator.Bac
 }
 
 func (r *run) copyOne(addr segue.Address, reply *operator.BackupReply) error {
-	if err := r.cut.awaitSettled(r.ctx, addr); err != nil {
+	if err := r.awaitSettled(addr); err != nil {
 		return err
 	}
 
@@ -330,6 +334,18 @@ func (r *run) copyOne(addr segue.Address, reply *operator.BackupReply) error {
 	}
 
 	return r.save(addr, reply)
+}
+
+// awaitSettled waits until a process may be copied. A job waits no longer than for an answer.
+func (r *run) awaitSettled(addr segue.Address) error {
+	if r.job == nil || r.cut.settled(addr) {
+		return r.cut.awaitSettled(r.ctx, addr)
+	}
+
+	ctx, cancel := context.WithTimeout(r.ctx, r.patience)
+	defer cancel()
+
+	return r.cut.awaitSettled(ctx, addr)
 }
 
 // query repeats a query for as long as the backup waits for one process.
@@ -411,7 +427,7 @@ func (r *run) add(p backupfile.Process) error {
 	r.writing <- struct{}{}
 	defer func() { <-r.writing }()
 
-	err := r.out.Add(p)
+	err := r.job.onDisk(func() error { return r.out.Add(p) })
 	if err != nil {
 		r.fail(err)
 	}
@@ -426,13 +442,22 @@ func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error)
 		byReceiver[outbox[i].To] = append(byReceiver[outbox[i].To], outbox[i].Request.Client)
 	}
 
+	ctx := r.ctx
+
+	if r.job != nil { // the other messages of the sender wait meanwhile
+		var cancel context.CancelFunc
+
+		ctx, cancel = context.WithTimeout(ctx, receiversTimeout)
+		defer cancel()
+	}
+
 	for receiver, ids := range byReceiver {
 		to, err := segue.ParseAddress(receiver)
 		if err != nil {
 			return nil, err
 		}
 
-		a, err := r.query(to, &operator.BackupQuery{Delivered: ids})
+		a, err := r.svc.query(ctx, to, &operator.BackupQuery{Delivered: ids})
 		if err == nil {
 			outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
 		} else if r.job == nil && r.tolerate(to, err) != nil { // a job keeps the messages, whose IDs the receiver would recognize
@@ -447,6 +472,11 @@ func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
 	r := s.current.Load()
 	if r == nil || r.cut.backup != q.Backup {
 		return nil // the backup has ended
+	}
+
+	if r.job != nil {
+		r.job.delayed.Add(1)
+		defer r.job.delayed.Add(-1)
 	}
 
 	for _, name := range q.Processes {

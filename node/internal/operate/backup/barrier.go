@@ -31,7 +31,7 @@ type HoldRequest struct {
 type HoldResponse struct {
 	// Bypassed is set if this request raised the barrier, and the node has delivered messages before.
 	Bypassed bool `msgpack:"b"`
-	// Unsettled has the senders and receivers of the deliveries that began before the barrier and are still in
+	// Unsettled has the sender and then the receiver of each delivery that began before the barrier and is still in
 	// progress.
 	Unsettled []string `msgpack:"u"`
 	More      bool     `msgpack:"m"` // Unsettled is truncated

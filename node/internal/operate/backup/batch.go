@@ -114,6 +114,16 @@ func (r *run) copyRound(of *round) error {
 // copyBatch copies processes of one owner. If that returns no copy, the next process goes through the router, which retries.
 // After an error of the request, the rest of the batch does too.
 func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
+	if r.job != nil { // it must not wait here for a receiver that may hang
+		for _, addr := range batch {
+			if !r.cut.settled(addr) {
+				_ = r.copyListed(addr, nil) // the loop below returns any error
+			}
+		}
+
+		batch = slices.DeleteFunc(slices.Clone(batch), r.started)
+	}
+
 	names := make([]string, len(batch))
 
 	for i, addr := range batch {
@@ -170,6 +180,14 @@ func (r *run) copyListed(addr segue.Address, reply *operator.BackupReply) error 
 	}()
 
 	return context.Cause(r.ctx)
+}
+
+// started reports whether the copy of a process has begun.
+func (r *run) started(addr segue.Address) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return r.shards[segue.ShardOf(addr, uint32(len(r.shards)))].copies[addr] != nil
 }
 
 func (r *run) inScope(list []segue.Address) []segue.Address {

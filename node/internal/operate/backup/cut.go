@@ -21,7 +21,8 @@ const (
 
 // A cut keeps the [Barrier] of every node up for one backup. A barrier delays each message until the backup has
 // copied its sender and receiver. A delivery that began before the barrier and is still in progress is unsettled:
-// its sender and receiver must not be copied until it ends.
+// its sender and receiver must not be copied until it ends. A [Job] copies the sender at once, because the receiver may hang. The
+// message is then in the backup twice, and a restored receiver recognizes it.
 type cut struct {
 	svc    *Service
 	backup string
@@ -164,8 +165,8 @@ func (c *cut) publish() {
 
 		all = all || n.answer.More
 
-		for _, name := range n.answer.Unsettled {
-			names[name] = true
+		for i, name := range n.answer.Unsettled {
+			names[name] = names[name] || i%2 == 1 || !isJob(c.backup)
 		}
 	}
 
@@ -176,6 +177,14 @@ func (c *cut) publish() {
 
 	close(c.changed)
 	c.changed = make(chan struct{})
+}
+
+// settled reports whether a process may be copied now.
+func (c *cut) settled(addr segue.Address) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return !c.unsettled(addr)
 }
 
 // awaitSettled returns when a process may be copied. The router's timeout bounds each delivery.

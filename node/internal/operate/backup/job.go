@@ -21,6 +21,9 @@ const (
 	// A job fails after stallLimit without progress, or once it has waited in vain for more than maxSilent processes.
 	stallLimit = 20 * time.Second
 	maxSilent  = 100
+	// While messages wait for a job, it waits at most receiversTimeout for the receivers of an outbox, and diskTimeout for a write.
+	receiversTimeout = 500 * time.Millisecond
+	diskTimeout      = 2 * time.Second
 	// A job has jobLanes requests for copies under way between neighbors, and waits jobSaveTimeout for each.
 	jobLanes       = 2
 	jobSaveTimeout = 3 * time.Second
@@ -42,6 +45,8 @@ type Job struct {
 	steps    atomic.Uint64 // grows with any progress
 	fetching atomic.Int64  // large records under way
 	silent   atomic.Int64  // processes that did not answer
+	delayed  atomic.Int64  // messages that wait for copies
+	writes   atomic.Uint64 // grows at the start and at the end of each write, so it is odd during one
 }
 
 // NewJobID returns an ID that begins with a time. Unlike the ID of an operator's backup, it has a hyphen.
@@ -51,13 +56,45 @@ func NewJobID(now time.Time) string {
 
 func isJob(id string) bool { return strings.Contains(id, "-") }
 
+// onDisk runs a write to the backup. Writes do not overlap. The job may be nil.
+func (j *Job) onDisk(write func() error) error {
+	if j != nil {
+		j.writes.Add(1)
+		defer j.writes.Add(1)
+	}
+
+	return write()
+}
+
+// A stopwatch measures how long a counter has stood still.
+type stopwatch struct {
+	value uint64
+	since time.Time
+}
+
+func (s *stopwatch) still(value uint64) time.Duration {
+	if value != s.value || s.since.IsZero() {
+		s.value, s.since = value, time.Now()
+	}
+
+	return time.Since(s.since)
+}
+
 // watch returns an error when a job has stalled, and nil when ctx ends.
 func (j *Job) watch(ctx context.Context) error {
-	for steps, since := j.steps.Load(), time.Now(); clock.Pause(ctx, time.Second); {
-		if now := j.steps.Load(); now != steps || j.fetching.Load() > 0 {
-			steps, since = now, time.Now()
-		} else if time.Since(since) >= stallLimit {
+	var progress, disk stopwatch
+
+	for clock.Pause(ctx, diskTimeout/4) {
+		if j.fetching.Load() > 0 {
+			j.steps.Add(1)
+		}
+
+		if progress.still(j.steps.Load()) >= stallLimit {
 			return fmt.Errorf("no process was copied for %v: a shard is not served, handlers hang, or the disk stalls", stallLimit)
+		}
+
+		if writes := j.writes.Load(); disk.still(writes) >= diskTimeout && writes%2 == 1 && j.delayed.Load() > 0 {
+			return fmt.Errorf("a write took over %v and delayed messages between processes; check --backup-dir", diskTimeout)
 		}
 	}
 
