@@ -10,7 +10,7 @@ func backupTrouble(s *Survey) []Finding {
 	case b == nil:
 		return nil
 	case b.Failure != "":
-		return findingf(risky, "remove the cause, and the cluster tries again within 15 minutes; meanwhile run segue backup FILE",
+		return findingf(risky, "remove the cause, and the cluster tries again by itself; meanwhile run segue backup FILE",
 			"the latest backup failed (%s); %s", b.Failure, phrase.Backups(b))
 	case b.Overdue:
 		return findingf(risky, "segue backups", "the scheduled backup is overdue; %s", phrase.Backups(b))

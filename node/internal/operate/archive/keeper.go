@@ -66,6 +66,7 @@ type Keeper struct {
 	latest    atomic.Pointer[survey]
 	partsRead atomic.Uint64
 	tasks     tasks
+	scheduled atomic.Pointer[context.CancelCauseFunc] // ends the scheduled backup that this node is taking
 }
 
 // New returns a keeper that answers no request until it runs.

@@ -23,13 +23,17 @@ const (
 	secondTryWithin = time.Minute
 	// outcomeLasts is how long the outcome of a rollout's backup counts while the start of that rollout is repeated.
 	outcomeLasts = 10 * time.Minute
-	// retryAfter is the longest delay of the scheduled backup that follows a failed one.
-	retryAfter = 15 * time.Minute
+	// A scheduled backup follows a failed one after retryAfter. The delay doubles with each further failure, up to maxDoublings times.
+	retryAfter   = 15 * time.Minute
+	maxDoublings = 5
 	// A scheduled backup is overdue after two intervals and overdueAfter.
 	overdueAfter = 10 * time.Minute
 )
 
-var errNotKept = errors.New("no node keeps backups; start them with --production or --backup-keep, and a data directory")
+var (
+	errNotKept = errors.New("no node keeps backups; start them with --production or --backup-keep, and a data directory")
+	errYielded = errors.New("a rollout or restore needs a backup first")
+)
 
 // BeforeRollout has a node of a release take a backup before the rollout to that release, unless their backups are off. It returns why
 // that failed, or "". It calls progress with the number of processes so far.
@@ -72,6 +76,10 @@ func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), take
 		return "", errNotKept
 	}
 
+	if result.Yielded {
+		return "", errYielded
+	}
+
 	if result.Failure != "" && time.Since(began) < secondTryWithin && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil {
 		again := *o
 		again.Key += " again"
@@ -99,6 +107,10 @@ func (k *Keeper) try(
 	s := k.survey(ctx)
 
 	if candidates := takers(s); len(candidates) > 0 {
+		for _, h := range s.where(func(h *holder) bool { return h.Scheduled && o.Occasion.Reason != string(admin.Scheduled) }) {
+			_, _ = k.ask(ctx, h.Node, &Request{Yield: true}) // otherwise the order waits for that backup
+		}
+
 		first := candidates[max(slices.IndexFunc(candidates, func(h *holder) bool { return h.Node != failed }), 0)]
 
 		return k.await(ctx, first, o, progress), first.Node
@@ -121,7 +133,7 @@ func (k *Keeper) await(ctx context.Context, taker *holder, o *Order, progress fu
 		case err != nil:
 			return Progress{Failure: wire.Clip("failed to reach the node that takes it: "+err.Error(), maxFailure)}
 		case a.Progress.Failure != "":
-			return Progress{Failure: taker.Name + ": " + a.Progress.Failure}
+			return Progress{Failure: taker.Name + ": " + a.Progress.Failure, Yielded: a.Progress.Yielded}
 		case a.Progress.Taken != "":
 			return a.Progress
 		}
@@ -138,13 +150,17 @@ func (k *Keeper) schedule(ctx context.Context) {
 		}
 
 		o := &Order{Key: rand.Text(), Occasion: backupfile.Occasion{Reason: string(admin.Scheduled)}}
-		if _, err := k.take(ctx, o, func(uint64) {}, k.schedulers); err != nil { // it has been reported, unless the Raft log is unavailable
-			clock.Pause(ctx, k.retryDelay())
+		if _, err := k.take(ctx, o, func(uint64) {}, k.schedulers); err != nil { // the Raft log may lack that failure
+			clock.Pause(ctx, k.retryDelay(0))
 		}
 	}
 }
 
-func (k *Keeper) retryDelay() time.Duration { return min(cmp.Or(k.Every, retryAfter), retryAfter) }
+func (k *Keeper) retryDelay(repeats int) time.Duration {
+	delay := retryAfter << min(max(repeats, 0), maxDoublings)
+
+	return min(cmp.Or(k.Every, delay), delay)
+}
 
 // schedulers returns the nodes that have the same interval as this one.
 func (k *Keeper) schedulers(s *survey) []*holder {
@@ -158,7 +174,7 @@ func (k *Keeper) due(s *survey) bool {
 
 	now, last := k.Lifecycle.Time(), notes.Backups.Current(k.Cluster).Value
 	if since := now.Sub(time.UnixMilli(last.At)); last.Failure != "" {
-		return since >= k.retryDelay()
+		return since >= k.retryDelay(last.Repeats)
 	} else if since < k.Every && (len(s.unreachable) > 0 || since < surveyEvery) { // the survey may lack the latest backup
 		return false
 	}

@@ -41,6 +41,8 @@ type Holdings struct {
 	Room  int64         `msgpack:"r"` // bytes that it may add
 	Every time.Duration `msgpack:"e"` // its interval
 
+	Scheduled bool `msgpack:"s"` // it is taking a scheduled backup
+
 	Keep   int           `msgpack:"c"` // its retention
 	MaxAge time.Duration `msgpack:"a"`
 	Pinned []string      `msgpack:"p"` // IDs of the backups that operators have recently read there

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,7 @@ type Progress struct {
 	Copied  uint64 `msgpack:"c"` // processes so far
 	Taken   string `msgpack:"t"` // the ID of the complete backup
 	Failure string `msgpack:"f"`
+	Yielded bool   `msgpack:"y"` // the failure is that it gave way to another backup
 }
 
 // A task is a backup that this node takes.
@@ -103,7 +105,7 @@ func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
 		t.job.Occasion, t.job.Scope = o.Occasion, o.Scope
 
 		if err := k.write(ctx, &t.job); err != nil {
-			t.result.Failure = wire.Clip(err.Error(), maxFailure)
+			t.result = Progress{Failure: wire.Clip(err.Error(), maxFailure), Yielded: errors.Is(err, errYielded)}
 		} else {
 			t.result.Taken = t.job.ID
 
@@ -144,6 +146,11 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 
 	watcher.Go(func() { cancel(k.watch(ctx, job)) })
 
+	if job.Occasion.Reason == string(admin.Scheduled) {
+		k.scheduled.Store(&cancel)
+		defer k.scheduled.CompareAndSwap(&cancel, nil)
+	}
+
 	rules := k.retention(k.survey(ctx))
 
 	err := k.Backups.Take(ctx, job, func(ctx context.Context, h backupfile.Header) (_ *backupfile.Writer, err error) {
@@ -164,8 +171,8 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 	}
 
 	// The backup has caught up with the Raft log after its last copy, so a rollout that is unknown here cannot have written to it.
-	if err := errors.Join(err, k.overtaken(&job.Occasion)); err != nil {
-		return err
+	if err := cmp.Or(err, k.overtaken(&job.Occasion)); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
 	}
 
 	f.Processes, f.Unread = w.Totals.Processes, job.Unread.Load()
@@ -226,6 +233,11 @@ func (k *Keeper) unserved() (err error) {
 func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
 	k.amend(ctx, func(next *notes.BackupOutcome) {
 		if result.Failure != "" || o.Scope.All() { // a backup of some processes does not make up for a failed one
+			next.Repeats++
+			if result.Failure == "" || next.Failure == "" {
+				next.Repeats = 0
+			}
+
 			next.Rollout, next.To = o.Occasion.Rollout, o.Occasion.To
 			next.At, next.Failure = k.Lifecycle.Time().UnixMilli(), result.Failure
 		}
