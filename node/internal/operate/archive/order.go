@@ -172,6 +172,10 @@ func (k *Keeper) due(s *survey) bool {
 		return false
 	}
 
+	if slices.ContainsFunc(s.holders, func(h holder) bool { return h.Scheduled }) {
+		return false
+	}
+
 	now, last := k.Lifecycle.Time(), notes.Backups.Current(k.Cluster).Value
 	if since := now.Sub(time.UnixMilli(last.At)); last.Failure != "" {
 		return since >= k.retryDelay(last.Repeats)

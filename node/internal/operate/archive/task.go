@@ -233,9 +233,10 @@ func (k *Keeper) unserved() (err error) {
 func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
 	k.amend(ctx, func(next *notes.BackupOutcome) {
 		if result.Failure != "" || o.Scope.All() { // a backup of some processes does not make up for a failed one
-			next.Repeats++
 			if result.Failure == "" || next.Failure == "" {
 				next.Repeats = 0
+			} else if o.Occasion.Reason == string(admin.Scheduled) {
+				next.Repeats++
 			}
 
 			next.Rollout, next.To = o.Occasion.Rollout, o.Occasion.To

@@ -485,7 +485,7 @@ func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
 			err = r.await(ctx, addr, nil)
 		}
 
-		if err != nil {
+		if err != nil && r.ctx.Err() == nil { // a backup that has failed delays no message
 			return err
 		}
 	}
