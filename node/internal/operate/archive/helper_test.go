@@ -31,6 +31,7 @@ type (
 		Deposit, Limit int64
 		PIN            string
 		End            bool
+		Pay            []string // these accounts get a deposit of 1
 	}
 	hang struct{}
 	get  struct{}
@@ -77,6 +78,12 @@ func accounts[S any](s *site, state *schema.Kind[S], of func(*S) (balance, limit
 			balance, limit, pin := of(held)
 			*balance += m.Deposit
 			*limit, *pin = cmp.Or(m.Limit, *limit), cmp.Or(m.PIN, *pin)
+
+			for _, to := range m.Pay {
+				if err := t.Send(to, change{Deposit: 1}); err != nil {
+					return struct{}{}, err
+				}
+			}
 
 			if m.End {
 				t.End()

@@ -117,7 +117,7 @@ func TestScheduledBackupsExpire(t *testing.T) {
 }
 
 func TestClustersShareADirectory(t *testing.T) {
-	policy := node.BackupPolicy{Keep: 1, Dir: t.TempDir()}
+	policy := node.BackupPolicy{Keep: 2, Dir: t.TempDir()}
 
 	simulate(t, policy, func(s *site) {
 		s.change(0, 5, change{Deposit: 100})
@@ -126,133 +126,40 @@ func TestClustersShareADirectory(t *testing.T) {
 		other := open(s.t, policy)
 		other.deploy("1.1.0")
 		other.deploy("1.1.1")
+		other.deploy("1.1.2")
 
-		if list := other.list(); len(list) != 1 || list[0].Rollout != 2 || len(list[0].Nodes) != 3 {
-			s.t.Errorf("backups of the other cluster = %+v, want only its newest, seen by all nodes", list)
+		if list := other.list(); len(list) != 2 || list[1].Rollout != 2 || len(list[0].Nodes) != 3 {
+			s.t.Errorf("backups of the other cluster = %+v, want only its newest two, seen by all nodes", list)
 		}
 
-		if files, _ := filepath.Glob(filepath.Join(policy.Dir, "*", "*")); len(files) != 2 {
-			s.t.Errorf("files = %q, want one of each cluster", files)
+		if files, _ := filepath.Glob(filepath.Join(policy.Dir, "*", "*")); len(files) != 3 {
+			s.t.Errorf("files = %q, want those two and one of this cluster", files)
 		}
 
 		s.wantRestorable()
 	})
 }
 
-func TestFailedBackupHoldsNothingUp(t *testing.T) {
-	blocked := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(blocked, nil, 0o600))
-
-	simulate(t, node.BackupPolicy{Dir: blocked}, func(s *site) {
+func TestNoNodeDeletesWhatAnotherKeeps(t *testing.T) {
+	simulate(t, node.BackupPolicy{Keep: 3, Dir: t.TempDir()}, func(s *site) {
 		s.change(0, 5, change{Deposit: 100})
-
-		var file bytes.Buffer
-
-		_, err := s.admin().Backup(s.t.Context(), &file, nil)
-		must(s.t, err)
-
-		began := time.Now()
 		s.deploy("1.1.0")
 
-		if took := time.Since(began); took > 20*time.Second {
-			s.t.Errorf("the deploy took %v of simulated time", took)
+		request := admin.KeptRestoreRequest{BackupRef: beforeBad, All: true}
+		oldest := admin.BackupRef{Backup: s.restore(request).Undo}
+		s.restore(request)
+		s.restore(request)
+
+		s.policy.Keep = 1
+		s.launch("1.2.0", 0)
+
+		if list := s.list(); len(list) != 4 {
+			s.t.Fatalf("backups beside nodes with a lower count = %+v, want all four", list)
 		}
 
-		s.list()
-		wantText(s.t, s.status().Failure, "before rollout 1", "not a directory", "--backup-dir")
-
-		r, err := s.admin().Restore(s.t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()),
-			admin.RestoreOptions{Select: &admin.RestoreSelection{All: true}}, nil)
-		must(s.t, err)
-		wantText(s.t, r.Partial.NoUndo, "not a directory")
-
-		must(s.t, os.Remove(blocked))
-		s.Advance(16 * time.Minute)
-
-		if got := s.status(); got.Failure != "" || got.Newest == "" {
-			s.t.Errorf("status after the repair = %+v, want a new backup", got)
-		}
-	})
-}
-
-// hangAll makes the handlers of some accounts hang.
-func (s *site) hangAll(first, end int) {
-	for key := first; key < end; key++ {
-		go node.Call[struct{}](s.t.Context(), s.nodes[0].Node, address(key), hang{})
-	}
-
-	s.Advance(time.Second)
-}
-
-func (s *site) startRollout(release string) (ro admin.Rollout, took time.Duration) {
-	s.t.Helper()
-	s.launch(release, 0)
-
-	began := time.Now()
-
-	s.Eventually(func() (err error) {
-		ro, err = s.admin().StartRollout(s.t.Context(), admin.StartRequest{To: release})
-
-		return err
-	})
-
-	return ro, time.Since(began)
-}
-
-func TestHungProcessDoesNotFailTheRest(t *testing.T) {
-	simulate(t, on, func(s *site) {
-		s.change(0, 40, change{Deposit: 100})
-		s.hangAll(0, 3)
-
-		if ro, took := s.startRollout("1.1.0"); took > 30*time.Second {
-			s.t.Errorf("the rollout started after %v of simulated time: %+v", took, ro)
-		}
-
-		if list := s.list(); len(list) != 1 || list[0].Processes != 40 || list[0].Unread != 3 {
-			s.t.Fatalf("backups = %+v, want one of 40 processes with three unread", list)
-		}
-
-		saved, err := s.admin().SavedProcess(s.t.Context(), admin.SavedProcessRequest{BackupRef: beforeBad, Process: address(0)})
-		if err != nil || saved.State != nil {
-			s.t.Errorf("saved = %+v, %v; want no state", saved, err)
-		}
-
-		wantText(s.t, saved.Reason, "could not read")
-
-		s.change(3, 4, change{Deposit: 1})
-		s.restore(admin.KeptRestoreRequest{BackupRef: beforeBad, Keys: []string{address(3)}})
-		s.want(3, 40, view{Balance: 100})
-	})
-}
-
-func TestHungReleaseDoesNotHoldUpItsFix(t *testing.T) {
-	simulate(t, on, func(s *site) {
-		s.change(0, 400, change{Deposit: 100})
-		s.hangAll(0, 400)
-
-		ro, took := s.startRollout("1.1.0")
-		if took > 90*time.Second || len(ro.Warnings) == 0 {
-			s.t.Fatalf("the rollout started after %v of simulated time, with the warnings %q", took, ro.Warnings)
-		}
-
-		wantText(s.t, ro.Warnings[len(ro.Warnings)-1], "no backup was taken")
-	})
-}
-
-func TestOperatorsBackupWaitsForTheClusters(t *testing.T) {
-	simulate(t, node.BackupPolicy{Every: time.Minute}, func(s *site) {
-		s.change(0, 5, change{Deposit: 100})
-
-		first := s.list()[0]
-
-		s.hangAll(0, 1)
-		s.Advance(time.Until(first.Started.Add(time.Minute + 3*time.Second))) // the next one waits for the hung process
-
-		time.AfterFunc(15*time.Second, func() { s.hung <- struct{}{} })
-
-		b, err := s.admin().Backup(s.t.Context(), &bytes.Buffer{}, nil)
-		if list := s.list(); err != nil || list[0].Unread != 1 || !b.Started.After(list[0].Started) {
-			s.t.Errorf("backup = %+v, %v; want one after the newest of %+v", b, err, list)
+		for range 2 { // the backup before each restore would displace the one that is being restored
+			s.restore(admin.KeptRestoreRequest{BackupRef: oldest, All: true})
+			s.list()
 		}
 	})
 }

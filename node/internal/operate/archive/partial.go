@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/file/fsync"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // syncBytes is how much of a file is written between two syncs. Dirty pages count against a container's memory, and a large sync would
@@ -63,6 +64,8 @@ func (p *partial) Write(b []byte) (int, error) {
 	}
 
 	n, err := offload(p.ctx, func() (int, error) {
+		sabotage.Write(p.dir.root)
+
 		n, err := p.file.Write(b)
 		if err == nil && syncs {
 			err = p.file.Sync()

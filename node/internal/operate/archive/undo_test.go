@@ -2,12 +2,15 @@ package archive_test
 
 import (
 	"encoding/json"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -121,6 +124,65 @@ func TestRestoreOfEverythingCanBeUndone(t *testing.T) {
 		s.want(4, 5, view{})
 		s.want(5, 15, view{101, 50, opened.PIN})
 		s.want(20, 21, view{Balance: 7})
+	})
+}
+
+func TestUndoLeavesUntouchedProcessesAlone(t *testing.T) {
+	simulate(t, node.BackupPolicy{Keep: 1}, func(s *site) { // even this count keeps the backup from before the bad release
+		damage(s)
+
+		for _, request := range []admin.KeptRestoreRequest{{Kinds: []string{"account"}}, {Only: admin.RestoreMissing}} {
+			request.BackupRef = beforeBad
+			r := s.restore(request)
+			s.want(4, 5, opened)
+
+			s.change(20, 22, change{Limit: 9})
+			s.restore(admin.KeptRestoreRequest{BackupRef: admin.BackupRef{Backup: r.Undo}, All: true, RemoveCreated: true})
+
+			s.want(0, 3, view{100, -1, opened.PIN})
+			s.want(4, 5, view{})
+			s.want(20, 21, view{Balance: 7, Limit: 9})
+			s.want(21, 22, view{Limit: 9})
+		}
+	})
+}
+
+// interrupt kills the node of a restore once that has staged a process.
+func (s *site) interrupt(r admin.KeptRestoreRequest) {
+	memnet.Of(s.Cluster).Delay(func(_, _ netip.Addr) time.Duration { return 10 * time.Millisecond })
+
+	victim := s.nodes[2]
+	go victim.Admin().RestoreKept(s.t.Context(), r, nil)
+
+	watch := admin.DiffRequest{BackupRef: beforeBad, Keys: []string{address(0), address(1), address(2), address(3)}}
+
+	for range 5000 {
+		if d, err := s.admin().DiffBackup(s.t.Context(), watch, nil); err == nil && d.Unknown > 0 {
+			s.Kill(victim)
+			s.Advance(time.Minute)
+
+			return
+		}
+	}
+
+	s.t.Fatal("the restore has staged no process")
+}
+
+func TestInterruptedRestoreIsResumedAndUndone(t *testing.T) {
+	simulate(t, node.BackupPolicy{Dir: t.TempDir()}, func(s *site) {
+		s.change(0, 300, change{Limit: 1})
+		s.deploy("1.1.0")
+		s.change(0, 300, change{Limit: 2})
+		s.list()
+
+		request := admin.KeptRestoreRequest{BackupRef: beforeBad, Changed: []string{"account.Limit"}}
+		s.interrupt(request)
+
+		r := s.restore(request)
+		s.want(0, 300, view{Limit: 1})
+
+		s.restore(admin.KeptRestoreRequest{BackupRef: admin.BackupRef{Backup: r.Undo}, All: true, RemoveCreated: true})
+		s.want(0, 300, view{Limit: 2})
 	})
 }
 
