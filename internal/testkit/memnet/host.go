@@ -23,6 +23,8 @@ type Host struct {
 	RunQueue func() runqueue.Reading
 	// SyncTime is the duration, in nanoseconds, of the syncs by which nodes on this host measure their disks.
 	SyncTime atomic.Int64
+	// Space returns the free and total bytes of the volume with a path, for the nodes that start on this host afterwards. It is optional.
+	Space func(path string) (free, total int64)
 
 	net  *Network
 	addr netip.Addr

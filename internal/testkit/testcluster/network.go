@@ -66,8 +66,18 @@ func (c *Cluster) Isolated(n *Node) bool { return slices.Contains(c.isolated, n.
 // A link connects one run of a node to its simulated machine. It goes down for good when the node is killed, so
 // that the node's remaining goroutines cannot open sockets while a new node uses the machine.
 type link struct {
-	host *memnet.Host
-	down atomic.Bool
+	host  *memnet.Host
+	space func(path string) (free, total int64) // may be nil
+	down  atomic.Bool
+}
+
+// Space simulates the measurement of the volume that holds a node's backups. Zeros mean that its size is unknown.
+func (l *link) Space(path string) (free, total int64) {
+	if l.space == nil {
+		return 0, 0
+	}
+
+	return l.space(path)
 }
 
 // RunQueue implements [runqueue.Simulated].

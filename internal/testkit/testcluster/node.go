@@ -54,7 +54,7 @@ func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, erro
 	n := &Node{done: make(chan struct{})}
 
 	if o.Host != nil {
-		n.link = &link{host: o.Host}
+		n.link = &link{host: o.Host, space: o.Host.Space}
 
 		if machine, ok := cfg.Network.(WithLocks); ok {
 			cfg.Network = WithLocks{link: n.link, Locks: machine.Locks}
