@@ -6,6 +6,7 @@
 //   - a release that has failed the gate "answers" (a comparison of behavior) serves nothing, and no
 //     correct release fails it;
 //   - with automatic rollouts, an unapproved release neither runs nor turns ready, and an approved one serves in the end;
+//   - the cluster's own backups are complete, outlast kills and replacements, and restore exactly the selected processes;
 //   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
 //   - service returns without an operator once faults have healed and mistakes are undone.
 //

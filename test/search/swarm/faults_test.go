@@ -77,8 +77,9 @@ func (w *world) powerLoss(r *rand.Rand) {
 	}
 }
 
-func (w *world) partition(r *rand.Rand, d time.Duration) {
-	m := pick(r, w.machines...)
+func (w *world) partition(r *rand.Rand, d time.Duration) { w.isolate(pick(r, w.machines...), d) }
+
+func (w *world) isolate(m *machine, d time.Duration) {
 	if m.run == nil {
 		return
 	}

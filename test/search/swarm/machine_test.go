@@ -210,6 +210,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	w.governProcessors(m, r)
 	w.setFailover(m, &cfg)
 	w.automate(r, &cfg)
+	w.keepBackups(m, r, &cfg)
 
 	if w.adjust != nil {
 		w.adjust(m, r, &cfg)

@@ -187,6 +187,7 @@ func (w *world) backUpAndRestore() {
 
 		return admin.Rollout{}, err
 	})
+	w.shelves.populated = time.Now()
 }
 
 func (w *world) create(address string) {

@@ -22,6 +22,7 @@ type oracle struct {
 	mu        sync.Mutex
 	known     map[string]map[string]time.Time // by account and entry: when it was first acknowledged or read
 	written   map[string]time.Time            // by account: when its latest write was acknowledged
+	posted    map[string]time.Time            // by entry: when it was last submitted
 	transfers map[string]transfer             // by entry; until both halves were seen
 	origins   map[string]transfer             // by entry of the receiver
 	repeated  map[string]bool                 // entries that were seen twice
@@ -65,6 +66,7 @@ func newOracle(j *journal, shards uint32) *oracle {
 	return &oracle{
 		journal: j, shards: shards, known: map[string]map[string]time.Time{}, transfers: map[string]transfer{},
 		origins: map[string]transfer{}, repeated: map[string]bool{}, losses: map[lossID]time.Time{}, written: map[string]time.Time{},
+		posted: map[string]time.Time{},
 	}
 }
 
@@ -77,6 +79,8 @@ func (o *oracle) shard(address string) segue.ShardID {
 func (o *oracle) posting(address string, m post) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
+	o.posted[m.ID] = time.Now()
 
 	if m.To != "" {
 		t := transfer{address, m.To, m.Delay, time.Now()}

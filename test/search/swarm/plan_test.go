@@ -50,6 +50,7 @@ type features struct {
 	Latency    time.Duration    // between machines; it keeps handoffs open long enough for faults to hit them
 
 	SuccessorWait time.Duration
+	Backups       backupSettings
 }
 
 // A release is a build of the service with its settings.

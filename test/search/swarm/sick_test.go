@@ -63,6 +63,7 @@ func drawSickPlan(seed uint64) sickPlan {
 		Nodes: pick(r, 3, 3, 3, 3, 4), Shards: pick[uint32](r, 3, 4, 6), Latency: pick(r, time.Millisecond, time.Millisecond, 10*time.Millisecond),
 		Passivate: chance(r, 40), Sections: chance(r, 50), Patches: chance(r, 25), Timers: chance(r, 50), Messages: chance(r, 50),
 		Hooks: chance(r, 25), Map: chance(r, 25), Locks: chance(r, 50), Evolution: drawEvolution(seed),
+		Backups: backupSettings{Keep: node.DefaultBackupKeep}, // as --production implies
 	}
 	p.phase = pick(r, atRest, atRest, atRest, inRehearsal, inStages, inStages, inBake, inTrial, inStop, inRollback, inReplacement)
 
@@ -206,6 +207,7 @@ func (w *sickWorld) simulate() {
 	w.strike() // if the deploy has skipped the phase
 	w.awaitFaults()
 	w.auditPromise()
+	w.auditBackups()
 }
 
 // addWitnesses adds an account to most shards, for [sickWorld.writeInBursts]. The other shards may stay idle.

@@ -228,6 +228,7 @@ func (w *world) stopBesideRejected(serving, rejected []*machine) []*machine {
 
 // remove stops nodes, and deletes their disks.
 func (w *world) remove(group []*machine) {
+	w.step.unserved = true
 	w.audience.shutOut.Store(true)
 	w.stop(group...)
 

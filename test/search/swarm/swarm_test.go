@@ -58,6 +58,7 @@ func TestSwarm(t *testing.T) {
 		p = withDestructiveRelease(withRequiredStore(p))
 		p = withVersions(p) // no step may follow its own, because no later release would keep its schemas
 		p = withStanding(withCrashLoop(p))
+		p = withBackups(p)
 
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
 			continue
@@ -114,6 +115,7 @@ func (w *world) play(s step) {
 	w.settle()
 	w.auditStanding()
 	w.audit()
+	w.auditBackups()
 }
 
 // unless returns an error if ok is false.

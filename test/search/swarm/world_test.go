@@ -63,6 +63,7 @@ type world struct {
 	clients  clients
 	audience audience
 	alarms   alarms
+	shelves  shelves
 	blocks   *blockCensus
 	carts    cartTable
 	running  atomic.Pointer[[]*run]
@@ -79,6 +80,7 @@ type progress struct {
 	fault     *fault // nil once it is scheduled
 	disturbed bool   // it has a fault or a mistake
 	baking    bool   // a rollout with a bake has not been finalized
+	unserved  bool   // all approved nodes were deleted
 	kills     int    // of nodes, for any reason
 	crashes   int    // caused by application code
 }
@@ -247,6 +249,8 @@ func (w *world) ask(request func(context.Context, *admin.Client, admin.Status) e
 			}
 
 			answered = true
+
+			w.shelves.noteStatus(status.Backups)
 
 			return request(ctx, client, status)
 		})
