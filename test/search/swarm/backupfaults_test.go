@@ -3,11 +3,14 @@
 package swarm_test
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
 )
 
 // tightRoom is more free space above the floor than any backup of the simulation needs.
@@ -115,6 +118,35 @@ func (w *world) arm(a *ambush, ready func([]string, []*sighting) bool, delay tim
 	}})
 }
 
+// armRestore lets the blow strike within a span after the backup before a restore, or while the restore has staged processes.
+func (w *world) armRestore(a *ambush, span time.Duration) {
+	if chance(w.rand, 40) {
+		w.arm(a, onceWritten(admin.BeforeRestore), upTo(w.rand, span))
+
+		return
+	}
+
+	w.triggered = make(chan func(), 1)
+	w.shelves.trap.Store(&trap{ready: onceWritten(admin.BeforeRestore), strike: func(coordinator *machine) {
+		victim := pick(w.rand, coordinator, coordinator, pick(w.rand, w.machines...))
+		strike := sync.OnceFunc(func() { w.strikeWith(a, victim) })
+
+		w.shelves.onReplace.Store(&strike)
+		w.after(2*span, strike) // a passive process has no hook to run
+	}})
+}
+
+// replacementHook tells the world when a vault is deactivated, as it is when a restore stages it.
+func (w *world) replacementHook() node.KindOption {
+	return node.OnActivate(func(context.Context, string, *plainAccount) (func(node.Reason), error) {
+		return func(node.Reason) {
+			if strike := w.shelves.onReplace.Swap(nil); strike != nil {
+				w.triggered <- *strike
+			}
+		}, nil
+	})
+}
+
 func (w *world) strikeWith(a *ambush, m *machine) {
 	w.step.disturbed = true
 	a.struck, a.calm = true, time.Now()
@@ -128,6 +160,7 @@ func (w *world) strikeWith(a *ambush, m *machine) {
 // relent ends an ambush. One that has not struck means that the step no longer tests what it should.
 func (w *world) relent(a *ambush) {
 	w.awaitHealed()
+	w.shelves.onReplace.Store(nil)
 
 	if !a.struck {
 		w.fatalf("no fault", "no node has reached the point for the %s", a.name)

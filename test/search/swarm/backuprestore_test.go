@@ -225,11 +225,12 @@ func (r *recovery) restoreAndUndo(span time.Duration) {
 	request, selected := r.drawSelection()
 	before := maps.Clone(r.actual)
 
-	switch r.phase { //nolint:exhaustive // the other phases strike elsewhere
+	switch r.phase {
 	case inRestoreBackup:
 		r.arm(r.ambush, whileWriting, 0)
 	case inRestore:
-		r.arm(r.ambush, onceWritten(admin.BeforeRestore), upTo(r.rand, span))
+		r.armRestore(r.ambush, span)
+	case inRolloutBackup, inScheduledBackup, inHandOver, inDiff, inUndo:
 	}
 
 	undo, done := r.restoreKept("restore", r.source, request)
@@ -258,7 +259,7 @@ func (r *recovery) restoreAndUndo(span time.Duration) {
 
 	if r.phase == inUndo {
 		r.slowDown()
-		r.arm(r.ambush, pick(r.rand, whileWriting, onceWritten(admin.BeforeRestore), onceWritten(admin.BeforeRestore)), upTo(r.rand, span))
+		r.armRestore(r.ambush, span)
 	}
 
 	_, done = r.restoreKept("undo the restore", undo, admin.KeptRestoreRequest{All: true, RemoveCreated: true})

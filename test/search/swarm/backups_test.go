@@ -74,7 +74,7 @@ func (w *world) keepBackups(m *machine, r *run, cfg *node.Config) {
 	cfg.Backups = node.BackupPolicy{Keep: w.Backups.Keep, Every: w.Backups.Every}
 
 	if w.Backups.Vaults {
-		cfg.Kinds = append(cfg.Kinds, accountKind[plainAccount](w, vaultKind, r, w.Patches, w.mirrorOption()))
+		cfg.Kinds = append(cfg.Kinds, accountKind[plainAccount](w, vaultKind, r, w.Patches, w.mirrorOption(), w.replacementHook()))
 	}
 
 	if w.Backups.Keep > 0 && m.enabled { // otherwise it belongs to a second cluster
@@ -90,6 +90,7 @@ func (w *world) deployNext(a *ambush, before func()) (ro admin.Rollout) {
 	before()
 
 	w.promptly(a, "the start of the rollout", func() { ro.Revision = w.startRollout(to, false) })
+	w.await("a node to reach the point for the blow", func() error { return unless(w.shelves.trap.Load() == nil, "none has") })
 
 	if ro.Revision != needless {
 		ro = w.awaitPhase(ro.Revision, admin.Completed)

@@ -27,9 +27,10 @@ const backupFloor = 256 << 20
 
 // shelves records what the directories of backups have held, independently of what the nodes report.
 type shelves struct {
-	trap      atomic.Pointer[trap] // nil unless a step waits for a file
-	rollouts  []time.Time          // the starts of the audited ones; only for the test's goroutine
-	populated time.Time            // when a new cluster last received the state of the former one; likewise
+	trap      atomic.Pointer[trap]   // nil unless a step waits for a file
+	onReplace atomic.Pointer[func()] // nil unless a step waits for a restore to stage a process
+	rollouts  []time.Time            // the starts of the audited ones; only for the test's goroutine
+	populated time.Time              // when a new cluster last received the state of the former one; likewise
 
 	mu       sync.Mutex
 	backups  map[string]*sighting // by ID; until an audit has explained its disappearance
