@@ -3,6 +3,7 @@
 package swarm_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -89,7 +90,14 @@ func (w *world) deployNext(a *ambush, before func()) (ro admin.Rollout) {
 	w.awaitReady(added...)
 	before()
 
-	w.promptly(a, "the start of the rollout", func() { ro.Revision = w.startRollout(to, false) })
+	// The gate "answers" would hide a delay, since it waits for traffic.
+	request := admin.StartRequest{To: to.String(), Stages: []int{50, 100}, MaxQuarantined: new(100), RequestID: fmt.Sprint("backed-up-", to)}
+
+	w.promptly(a, "the start of the rollout", func() {
+		ro = w.command(fmt.Sprint("roll out ", to), func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
+			return w.unlessNeedless(c.StartRollout(ctx, request))
+		})
+	})
 	w.await("a node to reach the point for the blow", func() error { return unless(w.shelves.trap.Load() == nil, "none has") })
 
 	if ro.Revision != needless {
