@@ -49,6 +49,7 @@ type site struct {
 	policy  node.BackupPolicy
 	nodes   []*seguetest.Node // of the latest release
 	dirs    map[*seguetest.Node]string
+	configs map[*seguetest.Node]node.Config
 	started int
 	hung    chan struct{} // closed at the end
 }
@@ -64,6 +65,8 @@ func open(t *testing.T, policy node.BackupPolicy) *site {
 	t.Helper()
 
 	s := &site{Cluster: seguetest.New(t), t: t, policy: policy, dirs: map[*seguetest.Node]string{}, hung: make(chan struct{})}
+	s.configs = map[*seguetest.Node]node.Config{}
+
 	t.Cleanup(func() { close(s.hung) })
 
 	s.nodes = s.launch("1.0.0", 3)
@@ -122,6 +125,7 @@ func (s *site) launch(release string, expect int) (nodes []*seguetest.Node) {
 
 		n := s.Launch(cfg)
 		nodes, s.dirs[n] = append(nodes, n), cfg.DataDir
+		s.configs[n] = cfg
 	}
 
 	s.WaitReady(nodes...)
