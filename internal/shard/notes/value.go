@@ -57,7 +57,7 @@ type BackupOutcome struct {
 	To      string         `json:"to,omitempty"`      // the release of that rollout
 	At      int64          `json:"at"`                // Unix milliseconds
 	Failure string         `json:"failure,omitempty"`
-	Repeats int `json:"repeats,omitempty"` // how many scheduled backups have failed since the first failure
+	Repeats int            `json:"repeats,omitempty"` // how many scheduled backups have failed since the first failure
 
 	Restore UnfinishedRestore `json:"restore,omitzero"`
 }

@@ -262,7 +262,7 @@ func (r *recovery) restoreAndUndo(span time.Duration) {
 		r.armRestore(r.ambush, span)
 	}
 
-	_, done = r.restoreKept("undo the restore", undo, admin.KeptRestoreRequest{All: true, RemoveCreated: !undo.Lossy()})
+	_, done = r.restoreKept("undo the restore", undo, admin.KeptRestoreRequest{All: true, RemoveCreated: true})
 	r.relent(r.ambush)
 
 	if !done {
@@ -272,9 +272,7 @@ func (r *recovery) restoreAndUndo(span time.Duration) {
 	}
 
 	for _, address := range selected {
-		if before[address] != "" || !undo.Lossy() { // a backup that lacks lost processes does not show which were created since
-			r.actual[address] = before[address]
-		}
+		r.actual[address] = before[address]
 	}
 
 	r.check("undo", r.actual)

@@ -23,6 +23,8 @@ const (
 	panics flaw = "panics"
 	hangs  flaw = "hangs"
 	slow   flaw = "is slow"
+
+	destroys flaw = "destroys" // see destructive_test.go
 )
 
 const flawText = "a bad release"
@@ -116,6 +118,7 @@ func (w *world) misbehave(f flaw, t *node.Turn, id string, size *int) error {
 		return errors.New(flawText)
 	case slow:
 		time.Sleep(time.Duration(draw%6000) * time.Millisecond) // simulated time
+	case destroys:
 	}
 
 	*size -= halfChange

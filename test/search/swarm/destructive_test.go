@@ -17,10 +17,7 @@ import (
 // A destructive release expires reminders after a second, and fails their timers and messages. After its rollback, each reminder
 // must exist and have had both once.
 
-const (
-	destroys      flaw = "destroys"
-	reminderCount      = 12
-)
+const reminderCount = 12
 
 type (
 	reminder struct {

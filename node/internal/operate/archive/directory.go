@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// ioGrace is how long a caller whose context has ended still waits for a file operation.
+	// A caller whose context has ended waits another ioGrace for a file operation.
 	ioGrace = time.Second
 	// After a failed write, a node reports no room for troubleLasts, so that another one takes its place.
 	troubleLasts = time.Minute

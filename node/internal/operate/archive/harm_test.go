@@ -48,9 +48,9 @@ func TestFailedBackupHoldsNothingUp(t *testing.T) {
 	})
 }
 
-// hangAll makes the handlers of some accounts hang.
-func (s *site) hangAll(first, end int) {
-	for key := first; key < end; key++ {
+// hangAll makes the handlers of the first accounts hang.
+func (s *site) hangAll(count int) {
+	for key := range count {
 		go node.Call[struct{}](s.t.Context(), s.nodes[0].Node, address(key), hang{})
 	}
 
@@ -75,7 +75,7 @@ func (s *site) startRollout(release string) (ro admin.Rollout, took time.Duratio
 func TestHungProcessDoesNotFailTheRest(t *testing.T) {
 	simulate(t, on, func(s *site) {
 		s.change(0, 40, change{Deposit: 100})
-		s.hangAll(0, 3)
+		s.hangAll(3)
 
 		if ro, took := s.startRollout("1.1.0"); took > 30*time.Second {
 			s.t.Errorf("the rollout started after %v of simulated time: %+v", took, ro)
@@ -101,7 +101,7 @@ func TestHungProcessDoesNotFailTheRest(t *testing.T) {
 func TestHungReleaseDoesNotHoldUpItsFix(t *testing.T) {
 	simulate(t, on, func(s *site) {
 		s.change(0, 400, change{Deposit: 100})
-		s.hangAll(0, 400)
+		s.hangAll(400)
 
 		ro, took := s.startRollout("1.1.0")
 		if took > 90*time.Second || len(ro.Warnings) == 0 {
@@ -118,7 +118,7 @@ func TestOperatorsBackupWaitsForTheClusters(t *testing.T) {
 
 		first := s.list()[0]
 
-		s.hangAll(0, 1)
+		s.hangAll(1)
 		s.Advance(time.Until(first.Started.Add(time.Minute + 3*time.Second))) // the next one waits for the hung process
 
 		time.AfterFunc(15*time.Second, func() { s.hung <- struct{}{} })
@@ -157,7 +157,7 @@ func TestHungReceiversDelayNoOtherMessage(t *testing.T) {
 	simulate(t, node.BackupPolicy{Every: time.Minute}, func(s *site) {
 		s.change(0, 90, change{Limit: 1})
 		s.list()
-		s.hangAll(0, 3)
+		s.hangAll(3)
 		s.change(3, 4, change{Pay: []string{address(0), address(1), address(2)}})
 
 		if slowest := s.slowestPayment(3, 4, 90); slowest > 2*time.Second {

@@ -21,7 +21,7 @@ import (
 const (
 	// A backup that fails within secondTryWithin is tried once more, on another node if there is one.
 	secondTryWithin = time.Minute
-	// outcomeLasts is how long the outcome of a rollout's backup counts while the start of that rollout is repeated.
+	// The outcome of a backup counts for outcomeLasts while the start of its rollout, or its restore, is repeated.
 	outcomeLasts = 10 * time.Minute
 	// A scheduled backup follows a failed one after retryAfter. The delay doubles with each further failure, up to maxDoublings times.
 	retryAfter   = 15 * time.Minute
@@ -127,7 +127,9 @@ func (k *Keeper) try(
 func (k *Keeper) await(ctx context.Context, taker *holder, o *Order, progress func(uint64)) Progress {
 	for {
 		a, err := k.ask(ctx, taker.Node, &Request{Take: o})
-		err = cmp.Or(err, ctx.Err())
+		if err == nil {
+			err = ctx.Err()
+		}
 
 		switch {
 		case err != nil:

@@ -15,7 +15,7 @@ import (
 // The rules of this file are pure.
 
 const (
-	// copies is the number of nodes of each release that hold a backup.
+	// This many nodes of each release hold a backup.
 	copies = 2
 	// Backups leave half of a volume free, up to maxFloor. The embedded store warns of low space below that.
 	maxFloor = 256 << 20

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +48,11 @@ func (k *Keeper) backUpRest(ctx context.Context, scope *backupfile.Scope, first 
 	const interrupted = "an interrupted restore may have replaced some processes already"
 
 	id, err := k.BeforeRestore(ctx, scope)
-	if err := cmp.Or(unusable, err); err != nil {
+	if unusable != nil {
+		err = unusable
+	}
+
+	if err != nil {
 		return fmt.Errorf("%s: %w", interrupted, err)
 	}
 

@@ -22,7 +22,7 @@ import (
 const (
 	// A rollout or restore waits up to waitLimit for its backup. From projectAfter on, a backup that would take longer is given up.
 	waitLimit, projectAfter = 5 * time.Minute, 30 * time.Second
-	// resultLasts is how long the result of a task is kept for other nodes that wait for it.
+	// The result of a task is kept for resultLasts, for other nodes that wait for it.
 	resultLasts = 10 * time.Second
 	maxFailure  = 500 // bytes
 )
@@ -171,7 +171,11 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 	}
 
 	// The backup has caught up with the Raft log after its last copy, so a rollout that is unknown here cannot have written to it.
-	if err := cmp.Or(err, k.overtaken(&job.Occasion)); err != nil {
+	if err == nil {
+		err = k.overtaken(&job.Occasion)
+	}
+
+	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 

@@ -114,16 +114,7 @@ func (r *run) copyRound(of *round) error {
 // copyBatch copies processes of one owner. If that returns no copy, the next process goes through the router, which retries.
 // After an error of the request, the rest of the batch does too.
 func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
-	if r.job != nil { // it must not wait here for a receiver that may hang
-		for _, addr := range batch {
-			if !r.cut.settled(addr) {
-				_ = r.copyListed(addr, nil) // the loop below returns any error
-			}
-		}
-
-		batch = slices.DeleteFunc(slices.Clone(batch), r.started)
-	}
-
+	batch = r.startUnsettled(batch)
 	names := make([]string, len(batch))
 
 	for i, addr := range batch {
@@ -180,6 +171,21 @@ func (r *run) copyListed(addr segue.Address, reply *operator.BackupReply) error 
 	}()
 
 	return context.Cause(r.ctx)
+}
+
+// startUnsettled lets a job copy the receivers of earlier messages one by one, since they may hang. It returns the rest of the batch.
+func (r *run) startUnsettled(batch []segue.Address) []segue.Address {
+	if r.job == nil {
+		return batch
+	}
+
+	for _, addr := range batch {
+		if !r.cut.settled(addr) {
+			_ = r.copyListed(addr, nil) // the backup fails with any error
+		}
+	}
+
+	return slices.DeleteFunc(slices.Clone(batch), r.started)
 }
 
 // started reports whether the copy of a process has begun.

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// briefPatience is how long a job or a comparison waits for one process.
+	// A job or a comparison waits briefPatience for one process.
 	briefPatience = 10 * time.Second
 	// A job fails after stallLimit without progress, or once it has waited in vain for more than maxSilent processes.
 	stallLimit = 20 * time.Second
