@@ -59,15 +59,17 @@ func (r *run) copyShards() error {
 	r.batched, r.singles = distant || r.job != nil, make(chan struct{}, parallel)
 	next := &round{byOwner: map[segue.NodeID][]segue.Address{}}
 
+	receivers, err := r.cut.awaitReceivers(r.ctx, uint32(len(r.shards)))
+	if err != nil {
+		return err
+	}
+
 	for list, err := range r.svc.lists(r.ctx, &r.losses) {
 		if err != nil {
 			return err
 		}
 
-		if r.job != nil {
-			r.job.steps.Add(1)
-			list = r.inScope(list)
-		}
+		list = r.toCopy(list, receivers[shard])
 
 		var owner segue.NodeID
 
@@ -196,7 +198,20 @@ func (r *run) started(addr segue.Address) bool {
 	return r.shards[segue.ShardOf(addr, uint32(len(r.shards)))].copies[addr] != nil
 }
 
-func (r *run) inScope(list []segue.Address) []segue.Address {
+// toCopy returns the listed processes of a shard and the receivers of its unsettled deliveries, if they are within the scope.
+func (r *run) toCopy(list, receivers []segue.Address) []segue.Address {
+	for _, addr := range receivers {
+		if !slices.Contains(list, addr) {
+			list = append(list, addr)
+		}
+	}
+
+	if r.job == nil {
+		return list
+	}
+
+	r.job.steps.Add(1)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -31,7 +31,9 @@ type cut struct {
 
 	mu        sync.Mutex // guards the fields below
 	unsettled func(segue.Address) bool
-	changed   chan struct{} // closed when unsettled is replaced
+	receivers []string      // of the unsettled deliveries, unless truncated
+	truncated bool          // there may be further ones
+	changed   chan struct{} // closed when the three are replaced
 }
 
 // barrierState is what the coordinator knows of one node's barrier.
@@ -44,7 +46,7 @@ type barrierState struct {
 func newCut(s *Service, backup string) *cut {
 	return &cut{
 		svc: s, backup: backup, nodes: map[segue.NodeID]*barrierState{},
-		unsettled: func(segue.Address) bool { return true }, changed: make(chan struct{}),
+		unsettled: func(segue.Address) bool { return true }, truncated: true, changed: make(chan struct{}),
 	}
 }
 
@@ -156,6 +158,8 @@ func (c *cut) ask(ctx context.Context, node segue.NodeID, end bool) (*Response, 
 
 // publish tells waiting copies which processes take part in deliveries that began before the backup.
 func (c *cut) publish() {
+	var receivers []string
+
 	names, all := map[string]bool{}, !c.raised
 
 	for _, n := range c.nodes {
@@ -166,6 +170,10 @@ func (c *cut) publish() {
 		all = all || n.answer.More
 
 		for i, name := range n.answer.Unsettled {
+			if i%2 == 1 {
+				receivers = append(receivers, name)
+			}
+
 			names[name] = names[name] || i%2 == 1 || !isJob(c.backup)
 		}
 	}
@@ -174,6 +182,7 @@ func (c *cut) publish() {
 	defer c.mu.Unlock()
 
 	c.unsettled = func(addr segue.Address) bool { return all || (len(names) > 0 && names[addr.String()]) }
+	c.receivers, c.truncated = receivers, all
 
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -189,12 +198,39 @@ func (c *cut) settled(addr segue.Address) bool {
 
 // awaitSettled returns when a process may be copied. The router's timeout bounds each delivery.
 func (c *cut) awaitSettled(ctx context.Context, addr segue.Address) error {
+	return c.await(ctx, func() bool { return !c.unsettled(addr) })
+}
+
+// awaitReceivers returns the receivers of all unsettled deliveries, by shard. No shard lists a receiver that its message has yet to create.
+func (c *cut) awaitReceivers(ctx context.Context, shards uint32) (map[segue.ShardID][]segue.Address, error) {
+	var names []string
+
+	err := c.await(ctx, func() bool {
+		names = c.receivers
+
+		return !c.truncated
+	})
+
+	byShard := map[segue.ShardID][]segue.Address{}
+
+	for _, name := range names {
+		if addr, invalid := segue.ParseAddress(name); invalid == nil {
+			shard := segue.ShardOf(addr, shards)
+			byShard[shard] = append(byShard[shard], addr)
+		}
+	}
+
+	return byShard, err
+}
+
+// await returns when a condition holds, which it evaluates under the lock.
+func (c *cut) await(ctx context.Context, condition func() bool) error {
 	for {
 		c.mu.Lock()
-		unsettled, changed := c.unsettled(addr), c.changed
+		holds, changed := condition(), c.changed
 		c.mu.Unlock()
 
-		if !unsettled {
+		if holds {
 			return nil
 		}
 
