@@ -138,5 +138,14 @@ func (p *partial) removeCreated(ctx context.Context) (err error) {
 		})
 	}
 
-	return w.Wait()
+	if err := w.Wait(); err != nil {
+		return err
+	}
+
+	p.removed = map[segue.Address]bool{}
+	for _, addr := range p.created {
+		p.removed[addr] = true
+	}
+
+	return nil
 }

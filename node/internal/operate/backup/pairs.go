@@ -56,7 +56,8 @@ func currentMessages(pending *operator.Pending) byReceiver {
 	return ids
 }
 
-// pair finds the senders and receivers of undelivered messages that are both staged, and links them.
+// pair finds the senders and receivers of undelivered messages that are both staged, and links them. A removed receiver is back at its
+// state in the backup too.
 func (p *partial) pair() {
 	for from, sender := range p.taken {
 		if !sender.staged {
@@ -68,8 +69,12 @@ func (p *partial) pair() {
 		maps.Copy(receivers, sender.current)
 
 		for name := range receivers {
-			if to, err := segue.ParseAddress(name); err == nil && p.taken[to] != nil && p.taken[to].staged {
+			switch to, err := segue.ParseAddress(name); {
+			case err != nil:
+			case p.taken[to] != nil && p.taken[to].staged:
 				sender.link(name, p.taken[to], to == from)
+			case p.removed[to] && len(sender.current[name]) == 0: // a delivery in progress could not be withdrawn
+				sender.link(name, &taken{}, false)
 			}
 		}
 	}

@@ -29,9 +29,10 @@ type partial struct {
 
 	selection *selection
 	overwrite operator.Presence
-	saved     census          // the selected processes of the backup, if created ones are to be removed
-	created   []segue.Address // the selected processes that the backup lacks, likewise
-	checked   *check          // of the preceding dry run; nil if there was none
+	saved     census                 // the selected processes of the backup, if created ones are to be removed
+	created   []segue.Address        // the selected processes that the backup lacks, likewise
+	removed   map[segue.Address]bool // those of them, once all are deleted
+	checked   *check                 // of the preceding dry run; nil if there was none
 	losses    losses
 	salt      string // yields new IDs for resent messages; empty if a node lacks [operator.Rewind]
 
