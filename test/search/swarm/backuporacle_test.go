@@ -117,8 +117,13 @@ func (w *world) bounded(list []admin.KeptBackup, history []admin.Rollout) error 
 			return ro.Revision == b.Rollout && ro.Phase.Ended() && ro.Phase != admin.Completed
 		})
 
+		keep := w.Backups.Keep
+		if b.Reason == admin.BeforeRollout { // the backup before a fix leaves the one before the bad release
+			keep = max(keep, 2)
+		}
+
 		counts[s]++
-		if counts[s] > w.Backups.Keep && !w.pinned(b.ID) {
+		if counts[s] > keep && !w.pinned(b.ID) {
 			return fmt.Errorf("backup %s is number %d of %+v", b.ID, counts[s], s)
 		}
 	}
