@@ -34,6 +34,7 @@ const (
 	incompatible = "1.3.0" // changes the type of a field
 	miscounting  = "1.3.1" // answers queries differently
 	unstartable  = "1.4.0" // exits at its start
+	damaging     = "1.4.1" // passes its rollout, and erases the limit of an account that deposits a voucher
 	fixed        = "1.5.0" // a good release after the bad ones
 )
 
@@ -41,6 +42,7 @@ var (
 	faults = map[string]string{
 		first: "", second: "", third: "", fixed: "",
 		erring: "errors", crashing: "crash", incompatible: "incompatible", miscounting: "answers", unstartable: "start",
+		damaging: "limits",
 	}
 
 	imageArchive = filepath.Join(inMemory, "images.tar")

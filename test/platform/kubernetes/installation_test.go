@@ -170,13 +170,14 @@ func (i *installation) upgrade(release string, flags ...string) {
 	i.helm(append([]string{"upgrade", app, chart, "--reuse-values", "--set", "image.tag=" + release}, flags...)...)
 }
 
-// segue runs the CLI in a ready pod.
-func (i *installation) segue(args ...string) {
+// segue runs the CLI in a ready pod, and returns its standard output.
+func (i *installation) segue(args ...string) string {
 	i.t.Helper()
 
 	p, err := i.readyPod()
 	fleettest.Must(i.t, err)
-	i.kubectl(append([]string{"exec", p.name(), "--", "/segue"}, args...)...)
+
+	return i.run(append([]string{"kubectl", "exec", p.name(), "--", "/segue"}, args...)...)
 }
 
 // pods returns the pods of the service, including terminating ones.

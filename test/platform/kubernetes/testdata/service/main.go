@@ -36,7 +36,14 @@ type page struct {
 	Visits uint64 `msgpack:"visits"`
 }
 
+// An account has a limit, which the fault "limits" erases.
+type account struct{ Balance, Limit int64 }
+
 type (
+	deposit struct {
+		Cents, Limit int64 // a limit of 0 keeps the account's
+		Voucher      bool
+	}
 	opening struct {
 		Title string `json:"title"`
 		Story string `json:"story"`
@@ -72,7 +79,8 @@ func main() {
 		log.Fatal(err)
 	}
 
-	cfg.App, cfg.Release, cfg.Kinds = "counters", os.Getenv("RELEASE"), []node.Kind{kind(os.Getenv("FAULT")), pageKind()}
+	cfg.App, cfg.Release = "counters", os.Getenv("RELEASE")
+	cfg.Kinds = []node.Kind{kind(os.Getenv("FAULT")), pageKind(), accountKind(os.Getenv("FAULT"))}
 
 	if dsn := os.Getenv("DATABASE_URL"); dsn != "" {
 		db, err := pgstore.Open(dsn)
@@ -147,6 +155,20 @@ func pageKind() node.Kind {
 
 			return empty{}, nil
 		}))
+}
+
+func accountKind(fault string) node.Kind {
+	return node.NewKind(schema.MustDefine[account]("account", 1),
+		node.On("deposit", func(_ *node.Turn, a *account, m deposit) (empty, error) {
+			a.Balance += m.Cents
+
+			if m.Limit != 0 || (m.Voucher && fault == "limits") {
+				a.Limit = m.Limit
+			}
+
+			return empty{}, nil
+		}),
+		node.Query("statement", func(_ *node.Turn, a *account, _ empty) (account, error) { return *a, nil }))
 }
 
 func accept(addr string, serve func(net.Conn)) {
