@@ -26,8 +26,8 @@ const (
 	saveTime      = time.Second
 	// The requests for copies that run at a time on a congested link.
 	saveWidth = 4
-	// After each copy, an owner leaves twice the time that it took to calls, up to this limit.
-	saveRest = 5 * time.Millisecond
+	// An owner copies for saveSlice, and then leaves as much time to calls, up to saveRest. A shorter sleep would last a millisecond too.
+	saveSlice, saveRest = time.Millisecond, 5 * time.Millisecond
 )
 
 // A round is a run of shards that are copied together, so that one request serves several shards of an owner.
@@ -248,14 +248,13 @@ func (r *run) askSave(owner segue.NodeID, names []string) (a *Response, _ error)
 // serveSave copies the first of the processes, one at a time. It stops at an error, and after a copy that must be fetched.
 func (s *Service) serveSave(ctx context.Context, processes []string) (saved []operator.BackupReply) {
 	began, size := time.Now(), 0
+	rested := began
 
 	for _, name := range processes[:min(len(processes), saveProcesses)] {
 		addr, err := segue.ParseAddress(name)
 		if err != nil {
 			break
 		}
-
-		asked := time.Now()
 
 		a, err := s.query(ctx, addr, &operator.BackupQuery{})
 		if err != nil {
@@ -267,7 +266,11 @@ func (s *Service) serveSave(ctx context.Context, processes []string) (saved []op
 			break
 		}
 
-		clock.Pause(ctx, min(2*time.Since(asked), saveRest))
+		if worked := time.Since(rested); worked >= saveSlice {
+			clock.Pause(ctx, min(worked, saveRest))
+
+			rested = time.Now()
+		}
 	}
 
 	return saved
