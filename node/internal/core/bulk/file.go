@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"math"
@@ -19,7 +20,14 @@ func ReadPart(path string, offset int64) ([]byte, error) {
 	}
 	defer f.Close()
 
-	return io.ReadAll(io.NewSectionReader(f, offset, PartSize))
+	part := make([]byte, PartSize)
+
+	n, err := f.ReadAt(part, offset)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+
+	return part[:n], err
 }
 
 // A RemoteFile reads a file that another node serves with [ReadPart].
