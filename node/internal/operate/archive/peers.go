@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
@@ -20,6 +21,8 @@ const (
 	surveyTimeout = 2 * time.Second
 	askTimeout    = 10 * time.Second
 	readsAtOnce   = 2
+	// Each read for a copy waits for copyRest, which limits it to 25 MiB/s, unless a draining node may be waiting for copies.
+	copyRest = 20 * time.Millisecond
 )
 
 // The bodies of [OpArchive]. They are part of the wire format.
@@ -200,6 +203,10 @@ func (k *Keeper) open(ctx context.Context, from *source) *bulk.RemoteFile {
 	holders := from.holders
 
 	return bulk.OpenRemote(ctx, readsAtOnce, func(ctx context.Context, offset int64) ([]byte, error) {
+		if !from.pin && !slices.ContainsFunc(k.hosts(), func(m ownership.Member) bool { return m.Draining }) {
+			clock.Pause(ctx, copyRest)
+		}
+
 		for {
 			i := failed.Load()
 
