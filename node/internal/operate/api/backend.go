@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -63,6 +64,7 @@ type Backend struct {
 	announced peer.Announcements[turnstats.FaultCounts]
 	checks    job.Set[string, struct{}]
 	backups   job.Set[string, string]
+	backingUp atomic.Pointer[string] // the key of the latest job in backups, while it runs
 	plans     job.Set[string, admin.Plan]
 }
 

@@ -11,8 +11,13 @@ import (
 
 // backUpBefore waits for the backup before a rollout. It returns why there is none, which does not keep the rollout from starting.
 func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to string) (failure string, _ error) {
-	return awaitChecks(ctx, b.Jobs, &b.backups, fmt.Sprint(revision, " ", to), func(ctx context.Context) (string, error) {
+	key := backupKey(revision, to)
+
+	return awaitChecks(ctx, b.Jobs, &b.backups, key, func(ctx context.Context) (string, error) {
 		var copied atomic.Uint64
+
+		b.backingUp.Store(&key)
+		defer b.backingUp.CompareAndSwap(&key, nil)
 
 		defer job.Step(ctx, func(context.Context) string { return fmt.Sprintf("backed up %d processes", copied.Load()) })()
 
@@ -23,4 +28,15 @@ func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to 
 
 		return failure, nil
 	})
+}
+
+func backupKey(revision segue.Revision, to string) string { return fmt.Sprint(revision, " ", to) }
+
+// awaitRunningBackup waits for the backup before a rollout to a release, if an earlier request has begun it.
+func (b *Backend) awaitRunningBackup(ctx context.Context, to string) (err error) {
+	if key, next := b.backingUp.Load(), b.nextRevision(); key != nil && *key == backupKey(next, to) {
+		_, err = b.backUpBefore(ctx, next, to) // the start finds its outcome in the Raft log
+	}
+
+	return err
 }

@@ -154,6 +154,11 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro ad
 
 // startPrepared starts a rollout whose gates [gates.Evaluator.Prepare] has already checked and encrypted.
 func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
+	// Each repetition of the request would otherwise scan all processes again.
+	if err := b.awaitRunningBackup(ctx, r.To); err != nil {
+		return admin.Rollout{}, err
+	}
+
 	if err := b.checkStart(ctx, r); err != nil {
 		return admin.Rollout{}, err
 	}
