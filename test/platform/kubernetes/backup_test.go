@@ -5,6 +5,7 @@ package kubernetes_test
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -136,4 +137,33 @@ func (i *installation) requireDamage(rollout string, want []string) {
 	if !counted || !slices.Equal(found, want) {
 		i.t.Errorf("the fields %+v differ, and the limit in %v; want it in %v", diff.Fields, found, want)
 	}
+}
+
+// The settings put scheduled backups on a volume that all pods share.
+func TestScheduledBackupsOnAVolume(t *testing.T) {
+	t.Parallel()
+
+	p, i := newPool(t, 1), newInstallation(t)
+	i.create(i.path("persistentvolumeclaims"), "metadata: {name: backups}\nspec: {storageClassName: "+i.provideVolumes(p, 1)+
+		", accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}")
+	i.createSecret()
+	i.helmInstall(append(p.flags(),
+		"--set", "settings.backup-dir=/backups,settings.backup-every=1m,settings.backup-keep={3,1d}",
+		"--set", "volumes[0].name=backups,volumes[0].persistentVolumeClaim.claimName=backups",
+		"--set", "volumeMounts[0].name=backups,volumeMounts[0].mountPath=/backups")...)
+	i.awaitSettled(first)
+
+	i.await("the volume has a scheduled backup", func() error {
+		kept := segueJSON[admin.KeptBackups](i, "backups")
+		if len(kept.Backups) == 0 || kept.Backups[0].Reason != admin.Scheduled {
+			return fmt.Errorf("the backups are %+v, and their status is %+v", kept.Backups, kept.Status)
+		}
+
+		pattern := filepath.Join(p.machines[0].dir(), "volumes", "*", "*", "*"+kept.Backups[0].ID+"*")
+		if files, _ := filepath.Glob(pattern); len(files) != 1 {
+			return fmt.Errorf("%s matches %v, want one file", pattern, files)
+		}
+
+		return nil
+	})
 }
