@@ -27,6 +27,7 @@ func TestPostgresAndOtherFeatures(t *testing.T) {
 		bench.PartPostgres: {"postgres.pause.p50", "postgres.sigterm.client.p99"},
 		bench.PartMirrors:  {"mirrors.pause.p50", "mirrors.sigterm.client.p99"},
 		bench.PartWrites:   {"write.bake.large.cpu.to_small", "write.mirror.large.cpu.to_small", "write.sync.large.cpu.to_small"},
+		"backup":           {"backup.size", "backup.wall.to_move", "backup.client.p99.to_move"},
 		bench.PartOutage:   {"outage.postgres.to_mirror"},
 	} {
 		cfg := small(bench.Handoff)

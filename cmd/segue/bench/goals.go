@@ -38,6 +38,8 @@ func goals() []Goal {
 		{Figure: "handoff.peace.memory.source", What: "Growth of the source's heap during a move", AtMost: 64},
 		{Figure: "handoff.peace.memory.target", What: "Heap of the target, of the source's", AtMost: 1.15},
 		{Figure: "handoff.scale.wall.to_tenth", What: "Time to move ten times as many processes", AtMost: 11},
+		{Figure: "handoff.backup.client.p99.to_move", What: "Backup before a rollout: p99 latency, of that in the move", AtMost: 1},
+		{Figure: "handoff.backup.wall.to_move", What: "Backup before a rollout: time, of the move's", AtMost: 1},
 		{Figure: "handoff.write.bake.small.cpu", What: "CPU of a small write in a bake, 1 KiB state"},
 		{Figure: "handoff.write.bake.large.cpu.to_small", What: "CPU of a small write in a bake: 64 KiB, of 1 KiB", AtMost: 3},
 		{Figure: "handoff.write.mirror.small.cpu", What: "CPU of a small mirrored write, 1 KiB state"},

@@ -44,6 +44,12 @@ func (b *bench) handoff(ctx context.Context) error {
 		}
 	}
 
+	if b.selected(partBackup) {
+		if err := b.backup(ctx); err != nil {
+			return fmt.Errorf("backup: %w", err)
+		}
+	}
+
 	for _, list := range [...][]part{
 		{{PartKills, "target failure", b.kills}},
 		{

@@ -34,11 +34,13 @@ const (
 	PartWrites   Part = "writes" // the cost of a small write to a small and to a large state
 	PartOutage   Part = "outage" // the outage after an owner is killed
 	PartScale    Part = "scale"  // a move of [Config.Scale] processes, compared with a tenth as many
+	partBackup   Part = "backup" // the backup before a rollout, compared with that rollout's move
 )
 
 // Parts returns all parts.
 func Parts() []Part {
-	return append(defaultParts(), PartTimers, PartMaps, PartDurable, PartPostgres, PartMirrors, PartWrites, PartOutage, PartScale)
+	return append(defaultParts(),
+		PartTimers, PartMaps, PartDurable, PartPostgres, PartMirrors, PartWrites, PartOutage, PartScale, partBackup)
 }
 
 func defaultParts() []Part {

@@ -23,13 +23,14 @@ const (
 	bakeTime           = time.Hour // longer than any measurement
 )
 
-// A storeKind says where the nodes of a site store their state, with durability sync.
+// A storeKind says where the nodes of a site store their state, with durability sync unless it says otherwise.
 type storeKind int
 
 const (
 	noStore storeKind = iota
 	embeddedStore
 	postgresStore
+	productionStore // the embedded store with durability async, and the other settings of the production guide
 )
 
 // A setup describes the nodes of a site. The zero value is one node whose carts, the benchmark's sample processes,
@@ -92,7 +93,8 @@ func (b *bench) runSite(ctx context.Context, s *site, f func(ctx context.Context
 		return err
 	}
 
-	s.admin, err = admin.NewClient(admin.ClientConfig{Addr: s.sources[0].addrs.Admin})
+	// Like the CLI, the client asks for the progress of the backup that precedes a rollout with --production.
+	s.admin, err = admin.NewClient(admin.ClientConfig{Addr: s.sources[0].addrs.Admin, Progress: s.store == productionStore})
 	if err != nil {
 		return err
 	}
@@ -129,8 +131,10 @@ func (s *site) startAll(ctx context.Context, release string, expect int, flags .
 		}
 
 		args := slices.Clone(flags)
-		if s.store != noStore {
-			args = append(args, "--durability", "sync", "--data-dir", filepath.Join(dir, "data"))
+		if data := filepath.Join(dir, "data"); s.store == productionStore {
+			args = append(args, "--production", "--auto-rollout=false", "--durability", "async", "--data-dir", data)
+		} else if s.store != noStore {
+			args = append(args, "--durability", "sync", "--data-dir", data)
 		}
 
 		if s.separateMachines {
