@@ -71,15 +71,18 @@ func (w *world) awaitJournalMirror() (place admin.Place) {
 }
 
 // allocated returns the bytes that a node has allocated since it started.
-func (w *world) allocated(n *fleet.Node) (bytes float64) {
+func (w *world) allocated(n *fleet.Node) float64 { return w.metric(n, "go_memstats_alloc_bytes_total") }
+
+// metric returns the value of a node's metric that has no labels.
+func (w *world) metric(n *fleet.Node, name string) (number float64) {
 	r, err := fleet.Get(w.t.Context(), w.client, "http://"+n.Addrs.Ops+"/metrics")
 	fleettest.Must(w.t, err)
 
-	_, value, _ := strings.Cut(string(r.Body), "\ngo_memstats_alloc_bytes_total ")
-	_, err = fmt.Sscan(value, &bytes)
+	_, value, _ := strings.Cut(string(r.Body), "\n"+name+" ")
+	_, err = fmt.Sscan(value, &number)
 	fleettest.Must(w.t, err)
 
-	return bytes
+	return number
 }
 
 func TestOversizedProcessIsInheritedMovedAndRepaired(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
-const limitMiB = 192
+const defaultLimitMiB = 192
 
 // confine fails the test if a process exceeds the memory limit. If the test may create a cgroup, the kernel also enforces the limit.
-func confine(tb testing.TB, p *fleet.Process) {
+func confine(tb testing.TB, p *fleet.Process, limitMiB int) {
 	tb.Helper()
 
 	group, err := joinCgroup(p.PID(), "memory", map[string]int{"memory.limit_in_bytes": limitMiB << 20})

@@ -64,7 +64,7 @@ func TestFullNodeIsRestoredAndReplaced(t *testing.T) {
 		t.Helper()
 
 		w := newWorld(t, 1)
-		w.create(2*limitMiB<<20/(40<<10), s)
+		w.create(2*w.limitMiB<<20/(40<<10), s)
 		w.awaitPressure(s)
 		w.stop(w.nodes[0])
 		w.start(w.nodes[0], firstRelease)

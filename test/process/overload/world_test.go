@@ -25,6 +25,7 @@ type world struct {
 	fleet      *fleettest.Fleet
 	client     *http.Client
 	mirrored   bool
+	limitMiB   int           // of every node
 	env, flags []string      // of every node
 	nodes      []*fleet.Node // the running nodes
 	writes     []int         // the number of acknowledged writes to each order
@@ -45,7 +46,7 @@ func newWorld(tb testing.TB, nodes int) *world {
 func emptyWorld(tb testing.TB, nodes int) *world {
 	tb.Helper()
 
-	w := &world{t: tb, fleet: fleettest.New(tb), mirrored: nodes > 1}
+	w := &world{t: tb, fleet: fleettest.New(tb), mirrored: nodes > 1, limitMiB: defaultLimitMiB}
 	w.client = &http.Client{Timeout: fleettest.Timeout, Transport: &http.Transport{MaxIdleConnsPerHost: callers}}
 
 	for i := range nodes {
@@ -73,11 +74,13 @@ func (w *world) start(n *fleet.Node, release string, flags ...string) {
 		}
 	}
 
-	env := []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", limitMiB*9/10), releaseVariable + "=" + release, fmt.Sprint(mirrorsVariable, "=", w.mirrored)}
+	env := []string{
+		fmt.Sprintf("GOMEMLIMIT=%dMiB", w.limitMiB*9/10), releaseVariable + "=" + release, fmt.Sprint(mirrorsVariable, "=", w.mirrored),
+	}
 	flags = append(flags, "--join="+strings.Join(seeds, ","))
 
 	fleettest.Must(w.t, n.Start(fleettest.Self(append(env, w.env...), append(flags, w.flags...)...)))
-	confine(w.t, n.Process)
+	confine(w.t, n.Process, w.limitMiB)
 }
 
 func (w *world) awaitReady() {
