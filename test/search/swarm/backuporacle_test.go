@@ -117,13 +117,8 @@ func (w *world) bounded(list []admin.KeptBackup, history []admin.Rollout) error 
 			return ro.Revision == b.Rollout && ro.Phase.Ended() && ro.Phase != admin.Completed
 		})
 
-		keep := w.Backups.Keep
-		if b.Reason == admin.BeforeRollout { // the backup before a fix leaves the one before the bad release
-			keep = max(keep, 2)
-		}
-
 		counts[s]++
-		if counts[s] > keep && !w.pinned(b.ID) {
+		if counts[s] > w.keeps(b.Reason) && !w.pinned(b.ID) {
 			return fmt.Errorf("backup %s is number %d of %+v", b.ID, counts[s], s)
 		}
 	}
@@ -222,7 +217,16 @@ func (w *world) displaced(b *sighting) bool {
 		}
 	}
 
-	return newer >= w.Backups.Keep
+	return newer >= w.keeps(admin.BackupReason(b.Occasion.Reason))
+}
+
+// keeps returns the length of a series. The backup before a fix always leaves the one before the bad release.
+func (w *world) keeps(reason admin.BackupReason) int {
+	if reason == admin.BeforeRollout {
+		return max(w.Backups.Keep, 2)
+	}
+
+	return w.Backups.Keep
 }
 
 // explainAbsence requires a cause for the disappearance of a backup: its expiry, or a full or destroyed disk for each of its
