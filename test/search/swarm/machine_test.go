@@ -75,6 +75,8 @@ type run struct {
 
 	computing atomic.Int64                   // its turns in [world.compute]
 	launched  atomic.Pointer[seguetest.Node] // Node, for its handlers
+
+	activations activationLog
 }
 
 // A connection is a machine's way to the database.
@@ -306,6 +308,7 @@ func (w *world) kill(down time.Duration, victims ...*machine) {
 			m.run.killed.Store(true)
 			m.exit = errKilled
 			w.step.kills++
+			w.interrupted = append(w.interrupted, m.run.activations.recent(probationTime)...)
 			m.disk.Crash()
 			w.endanger(m)
 			w.vacate(m, down)

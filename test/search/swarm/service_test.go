@@ -246,6 +246,7 @@ func (w *world) activationHook(r *run) node.KindOption {
 			w.violatef("hook", "plain/%s was activated twice on %s", key, r.name)
 		}
 
+		r.activations.add(key)
 		w.requireRight(r, "an activation hook")
 		w.compute(r)
 

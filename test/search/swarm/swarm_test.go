@@ -112,6 +112,11 @@ func (w *world) play(s step) {
 	s.run(w)
 	w.mayStrike(1)
 	w.awaitHealed()
+
+	if s.fault != nil && s.fault.name == crashLoopFault {
+		w.fixDisabledHooks()
+	}
+
 	w.settle()
 	w.auditStanding()
 	w.audit()

@@ -52,6 +52,7 @@ type world struct {
 	database    *memstore.Disk
 	agenda      []event
 	step        progress
+	interrupted []string // the key of a plain account, once for each kill that closely followed its activation hook
 
 	adjust    func(*machine, *run, *node.Config) // changes the settings of every node; may be nil
 	triggered chan func()                        // faults that a trigger has fired and that have yet to run; may be nil
