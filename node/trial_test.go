@@ -113,6 +113,60 @@ func TestFailuresOnTrialAreSettledWhenTheRolloutCompletes(t *testing.T) {
 	})
 }
 
+type mailRefund struct{ Declines, Sends, Arms bool }
+
+func TestFailuresThatTookEffectRunAgainOnlyWithAPolicy(t *testing.T) {
+	t.Parallel()
+
+	errDeclined := errors.New("declined")
+	refund := func(t *node.Turn, log *mailLog, m mailRefund) (_ struct{}, err error) {
+		log.Sent = append(log.Sent, "run")
+
+		switch {
+		case m.Declines:
+			return struct{}{}, errDeclined
+		case m.Sends:
+			err = t.Send("mailer/other", mail{"local"})
+		case m.Arms:
+			err = t.After("later", time.Hour, mail{"local"})
+		}
+
+		return struct{}{}, errors.Join(err, errors.New("failed"))
+	}
+	forward := func(t *node.Turn, _ *mailLog, m mailVisit) (struct{}, error) {
+		all := []mailRefund{{}, {Declines: true}, {Sends: true}, {Arms: true}}
+
+		return struct{}{}, errors.Join(t.Send(t.Address().String(), all[m.Serial]), t.After("refund", 0, all[m.Serial]))
+	}
+
+	for name, tt := range map[string]struct {
+		options []node.KindOption
+		runs    []int // of the message and the timer together, for each refund
+	}{
+		"no policy": {nil, []int{4, 2, 2, 2}},
+		"policy":    {[]node.KindOption{retryEvery(time.Second, 1)}, []int{4, 4, 4, 4}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				m := newMailTrial(t, false, append(tt.options,
+					node.Errors(segue.DeclareError("declined", 409, errDeclined)), node.On("refund", refund), node.On("visit", forward))...)
+				for i := range tt.runs {
+					mustCall[struct{}](t, m.Node(0), fmt.Sprint("mailer/", i), mailVisit{i})
+				}
+
+				m.Advance(5 * time.Second)
+				m.abort(m.Node(0).Admin(), m.rollout)
+				m.Advance(10 * time.Second)
+
+				for i, runs := range tt.runs {
+					wantMailLog(t, m.Node(0), fmt.Sprint("mailer/", i), 0, slices.Repeat([]string{"run"}, runs)...)
+				}
+			})
+		})
+	}
+}
+
 func TestAFailedTickOnTrialIsRepeatedAndKeepsItsSchedule(t *testing.T) {
 	t.Parallel()
 

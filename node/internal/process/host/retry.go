@@ -169,6 +169,7 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 	policy := t.p.kind.RetryOf(m)
 	note := retryNote{failures: f.note.failures + 1}
 	_, replaced := t.peekExtras().set[e.Timer]
+	final := t.ended || (policy == nil && h.Trial() != nil && h.tookEffect(t, err))
 
 	if f.timer == nil {
 		f.timer = h.heldMessage(e.Request)
@@ -180,11 +181,11 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 
 		return
 	case policy == nil && f.note.failures == 0: // without a policy, a retry that another release set becomes a dead letter
-		h.giveUp(p, f, "", t.ended)
+		h.giveUp(p, f, "", final)
 
 		return
 	case policy == nil || note.failures >= policy.Attempts || t.ended:
-		h.giveUp(p, f, fmt.Sprintf("attempt %d failed: %v", note.failures, err), t.ended)
+		h.giveUp(p, f, fmt.Sprintf("attempt %d failed: %v", note.failures, err), final)
 
 		return
 	}
@@ -196,6 +197,19 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 
 	t.request(f.id, &timerRequest{after: wait, period: f.period, body: f.ownBody(), retry: note})
 	h.countFailure(Retried)
+}
+
+// tookEffect reports whether a failed turn has declined on purpose, sent a message or set a timer. Only a retry policy says that
+// such a handler may run again.
+func (h *Host) tookEffect(t *Turn, err error) bool {
+	asks := t.peekExtras()
+	for _, set := range asks.set {
+		if set != nil {
+			return true
+		}
+	}
+
+	return len(asks.sent) > 0 || h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil
 }
 
 // heldMessage returns a timer, not yet set, for a sent message that has failed.
@@ -212,9 +226,9 @@ func (t *timer) ownBody() handoff.Body {
 }
 
 // giveUp settles a timer or sent message that this release will not run again: as a dead letter with the reason or, if that is
-// empty, by dropping it. On trial that is put off, unless the process ends.
-func (h *Host) giveUp(p *process, f firing, reason string, ends bool) {
-	keep := !ends && h.mayKeep(p)
+// empty, by dropping it. On trial that is put off, unless the failure is final.
+func (h *Host) giveUp(p *process, f firing, reason string, final bool) {
+	keep := !final && h.mayKeep(p)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
