@@ -322,6 +322,26 @@ func TestATrialExpiresOnlyWhatTheOldReleaseWould(t *testing.T) {
 	}
 }
 
+func (c *nodes) wantExpired(process string) {
+	c.tb.Helper()
+
+	if _, err := node.Call[mailLog](c.tb.Context(), c.Node(0).Node, process, readMailLog{}); !errors.Is(err, segue.ErrNotFound) {
+		c.tb.Errorf("reading %s: %v, want it to have expired", process, err)
+	}
+}
+
+func TestKeptFailuresDoNotStopASharedExpiry(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMailTrial(t, false, node.ExpireIdle(10*time.Second))
+		m.order("mailer/once", mailOrder{Timer: "x"})
+		m.order("mailer/periodic", mailOrder{Timer: "x", Period: 3 * time.Second})
+		m.Advance(11 * time.Second)
+		m.wantExpired("mailer/once")
+		m.wantExpired("mailer/periodic")
+	})
+}
+
 func gatedRollout(c *nodes, stages ...int) admin.Rollout {
 	operator := c.Node(0).Admin()
 	ro := c.begin(operator, admin.StartRequest{To: "1.0.1", Stages: stages, StageMS: 15_000, BakeMS: 15_000, Gates: []string{"errors"}})

@@ -204,7 +204,7 @@ func (h *Host) schedule(p *process, previous *timer, id string, due int64) *time
 
 // expire ends a process that has had no request for the idle timeout.
 func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
-	held, kept := p.backlogs()
+	held, _ := p.backlogs()
 
 	s := &h.residents[p.shard]
 	s.mu.Lock()
@@ -215,7 +215,7 @@ func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
 	}
 
 	idle := r != nil && r.expiry() <= h.now() && r.slotState() == slotNone // activate first, so that a deactivation hook can save the state
-	ends := idle && p.State != nil && !h.spare(r, kept.count > 0)
+	ends := idle && p.State != nil && !h.spare(r)
 	s.mu.Unlock()
 
 	if !ends {

@@ -54,7 +54,7 @@ func (t *Trial) EarlyExpiries(kindName string) uint64 {
 const earlyShare = 0.75
 
 // spare reports whether an expiry that is due must be put off, and then schedules its next check. The lock of r's set is held.
-func (h *Host) spare(r *resident, keeps bool) bool {
+func (h *Host) spare(r *resident) bool {
 	t := h.trial.Load()
 	if t == nil {
 		return false
@@ -74,7 +74,7 @@ func (h *Host) spare(r *resident, keeps bool) bool {
 	switch {
 	case defined && idle < timeout:
 		wait = timeout - idle
-	case kinds != nil && !keeps:
+	case kinds != nil:
 		return false
 	}
 
