@@ -190,6 +190,27 @@ func TestAFailedTickOnTrialIsRepeatedAndKeepsItsSchedule(t *testing.T) {
 	}
 }
 
+func TestAFailedTickIsForgottenWhenTheRolloutCompletes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const period = 100 * time.Second
+
+		m := newMailTrial(t, false)
+		began := time.Now()
+
+		m.order("mailer/a", mailOrder{Timer: "tick", Period: period})
+		m.Advance(period + time.Second)
+		m.finalize(m.Node(0).Admin(), m.rollout)
+		m.Advance(5 * time.Second)
+		m.Start(node.Config{Release: "1.0.2", Kinds: m.good.kinds()})
+		m.moveAll(m.Node(0), "1.0.2")
+		m.Advance(2*period - time.Since(began) - time.Second)
+		wantMailLog(t, m.Node(0), "mailer/a", 1)
+		m.Advance(2 * time.Second)
+		wantMailLog(t, m.Node(0), "mailer/a", 2, "tick")
+	})
+}
+
 func TestKeptFailuresCanBeCanceledAndHoldNothingUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

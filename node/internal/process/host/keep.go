@@ -118,6 +118,11 @@ func (h *Host) runKept(p *process, id string) (_ handoff.Ran, kept bool) {
 		return handoff.Ran{}, false
 	case note.wait > 0 && t.due+int64(note.wait) <= h.now():
 		return handoff.Ran{}, false
+	case note.wait > 0 && h.trial.Load() == nil:
+		p.DeleteNote(extRetry + id)
+		h.putTimer(p, &timer{id: id, due: t.due + int64(note.wait), body: t.body})
+
+		return handoff.Ran{Exists: p.Remains()}, true
 	case note.wait > 0:
 		h.schedule(p, nil, id, t.due+int64(note.wait))
 	case h.trial.Load() == nil:
