@@ -211,6 +211,19 @@ func TestAFailedTickIsForgottenWhenTheRolloutCompletes(t *testing.T) {
 	})
 }
 
+func TestATickThatBecomesADeadLetterIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMailTrial(t, false, retryEvery(time.Second, 1))
+		m.order("mailer/a", mailOrder{Timer: "tick", Period: time.Minute})
+		m.Advance(62 * time.Second)
+		m.abort(m.Node(0).Admin(), m.rollout)
+		m.Advance(10 * time.Second)
+		wantMailLog(t, m.Node(0), "mailer/a", 1)
+		wantDeadMail(t, m.Node(0), 1, "attempt 1 failed")
+	})
+}
+
 func TestKeptFailuresCanBeCanceledAndHoldNothingUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

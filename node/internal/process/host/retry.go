@@ -233,18 +233,18 @@ func (h *Host) giveUp(p *process, f firing, reason string, final bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
+	if f.period > 0 && p.admitDeadLetter() != nil { // failing ticks must not add dead letters without limit
+		reason = ""
+	}
+
 	switch {
 	case keep && f.period == 0:
 		h.keep(p, f, reason)
 		h.countFailure(Kept)
 
 		return
-	case keep: // the next tick takes the place of this one, so its outcome cannot wait
+	case keep && reason == "": // the next tick takes the place of this one, so its outcome cannot wait
 		h.keep(p, f, "")
-	}
-
-	if f.period > 0 && p.admitDeadLetter() != nil { // failing ticks must not add dead letters without limit
-		reason = ""
 	}
 
 	h.settleFailure(p, f.timer, reason)
