@@ -268,6 +268,31 @@ func TestANodeKeepsALimitedAmountOnTrial(t *testing.T) {
 	})
 }
 
+func TestARetriedRolloutMayKeepAsMuchAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const fitting = 64 // of half a MiB each
+
+		m := newMailTrial(t, false)
+		for i := range fitting {
+			m.order(fmt.Sprint("mailer/", i), mailOrder{Send: []string{strings.Repeat("x", 512<<10)}})
+			m.Advance(100 * time.Millisecond)
+		}
+
+		operator := m.Node(0).Admin()
+		m.abort(operator, m.rollout)
+		m.awaitPhase(operator, m.rollout, admin.RolledBack)
+		m.Advance(5 * time.Second)
+
+		again := m.bake(operator, "1.0.1")
+		m.order("mailer/late", mailOrder{Timer: "x"})
+		m.Advance(time.Second)
+		m.abort(operator, again)
+		m.Advance(10 * time.Second)
+		wantMailLog(t, m.Node(0), "mailer/late", 2, "x")
+	})
+}
+
 func TestAnEndOnTrialAddsNoDeadLetter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
@@ -12,7 +13,8 @@ import (
 // A Trial lasts while a rollback may return the processes to the former release. Meanwhile the host keeps the timers and sent
 // messages that it would give up, and expires nothing that the former release would keep. See docs/internals/standing.md.
 type Trial struct {
-	Former string // the release
+	Former  string         // the release
+	Rollout segue.Revision // that began the trial
 	// Options returns the options of the former release's kinds, or nil if they are unknown.
 	Options func() map[string]kind.Options
 

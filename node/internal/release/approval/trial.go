@@ -1,8 +1,10 @@
 package approval
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -12,16 +14,20 @@ import (
 
 // followTrial tells the host whether its processes may return to another release.
 func (g *Guard) followTrial(t *ownership.Table) {
-	switch former, current := fallback(t, g.Release), g.Host.Trial(); {
+	current := g.Host.Trial()
+
+	switch former, revision := fallback(t, g.Release); {
 	case former == "":
 		g.Host.SetTrial(nil)
-	case current == nil || current.Former != former:
-		g.Host.SetTrial(&host.Trial{Former: former, Options: func() map[string]kind.Options { return g.Catalogs.OptionsOf(former) }})
+	case current == nil || current.Former != former || current.Rollout != revision:
+		options := func() map[string]kind.Options { return g.Catalogs.OptionsOf(former) }
+		g.Host.SetTrial(&host.Trial{Former: former, Rollout: revision, Options: options})
 	}
 }
 
-// fallback returns the release to which a rollback or an undo takes the shards of a release, or "" if that is not on trial.
-func fallback(t *ownership.Table, release string) string {
+// fallback returns the release to which a rollback or an undo takes the shards of a release, or "" if that is not on trial. The
+// revision is that of the rollout which began the trial.
+func fallback(t *ownership.Table, release string) (string, segue.Revision) {
 	for i := range slices.Backward(t.Rollouts) {
 		ro := &t.Rollouts[i]
 		former, confirmed := ro.From, ro.Phase == ownership.Completed
@@ -32,17 +38,17 @@ func fallback(t *ownership.Table, release string) string {
 		case ro.To != release:
 			continue
 		case ro.Undoes != 0:
-			return ""
+			return "", 0
 		}
 
 		if confirmed || (ro.Phase.Ended() && !mayReturn(t, release, former)) {
-			return ""
+			return "", 0
 		}
 
-		return former
+		return former, cmp.Or(ro.Undoes, ro.Revision)
 	}
 
-	return ""
+	return "", 0
 }
 
 // mayReturn reports whether the shards that a release has after its rollback can still go to the former release.
