@@ -401,6 +401,31 @@ func TestKeptFailuresDoNotStopASharedExpiry(t *testing.T) {
 	})
 }
 
+func TestATrialRemembersTheTimeoutOfStoppedNodes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newIdleMailers(t, expiring(time.Minute), expiring(time.Minute))
+		operator := c.Node(1).Admin()
+		ro := c.begin(operator, admin.StartRequest{To: "1.0.1", Stages: []int{50, 100}, StageMS: time.Hour.Milliseconds()})
+		c.Advance(5 * time.Second)
+
+		if _, err := operator.PauseRollout(t.Context(), ro.Revision, admin.PauseRequest{}); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := c.Stop(c.Node(0)); err != nil {
+			t.Fatal(err)
+		}
+
+		c.Advance(2 * time.Minute)
+		c.awaitPhase(operator, ro, admin.Paused)
+
+		for i := range idleMailers {
+			c.wantExpired(fmt.Sprint("mailer/", i))
+		}
+	})
+}
+
 func gatedRollout(c *nodes, stages ...int) admin.Rollout {
 	operator := c.Node(0).Admin()
 	ro := c.begin(operator, admin.StartRequest{To: "1.0.1", Stages: stages, StageMS: 15_000, BakeMS: 15_000, Gates: []string{"errors"}})

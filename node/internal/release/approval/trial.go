@@ -3,6 +3,7 @@ package approval
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -14,14 +15,37 @@ import (
 
 // followTrial tells the host whether its processes may return to another release.
 func (g *Guard) followTrial(t *ownership.Table) {
-	current := g.Host.Trial()
-
-	switch former, revision := fallback(t, g.Release); {
-	case former == "":
+	former, revision := fallback(t, g.Release)
+	if former == "" {
 		g.Host.SetTrial(nil)
-	case current == nil || current.Former != former || current.Rollout != revision:
-		options := func() map[string]kind.Options { return g.Catalogs.OptionsOf(former) }
-		g.Host.SetTrial(&host.Trial{Former: former, Rollout: revision, Options: options})
+
+		return
+	}
+
+	trial := g.Host.Trial()
+	if trial == nil || trial.Former != former || trial.Rollout != revision {
+		trial = &host.Trial{Former: former, Rollout: revision, Options: g.cachedOptions(former)}
+		g.Host.SetTrial(trial)
+	}
+
+	trial.Options() // fills the cache before the first expiry needs it
+}
+
+// cachedOptions returns a lookup of a release's options that still answers when its nodes have left with their catalogs.
+func (g *Guard) cachedOptions(release string) func() map[string]kind.Options {
+	var cache atomic.Pointer[map[string]kind.Options]
+
+	return func() map[string]kind.Options {
+		if known := cache.Load(); known != nil {
+			return *known
+		}
+
+		options := g.Catalogs.OptionsOf(release)
+		if options != nil {
+			cache.Store(&options)
+		}
+
+		return options
 	}
 }
 
