@@ -426,6 +426,68 @@ func TestATrialRemembersTheTimeoutOfStoppedNodes(t *testing.T) {
 	})
 }
 
+func TestASupersedingReleaseRunsWhatWasKept(t *testing.T) {
+	t.Parallel()
+	eachFailure(t, func(t *testing.T, m *mailTrial, attempts, _ int) {
+		t.Helper()
+		m.Start(node.Config{Release: "1.0.2", Kinds: m.good.kinds()})
+		m.follow(m.Node(0), admin.StartRequest{To: "1.0.2", Supersede: true})
+		m.Advance(5 * time.Second)
+		wantMailLog(t, m.Node(0), "mailer/new", attempts+1, "first")
+		wantDeadMail(t, m.Node(0), 0, "")
+
+		if got := m.log("mailer/a"); len(got.Sent) != 2 {
+			t.Errorf("mailer/a = %+v, want the timer and the message once", got)
+		}
+	})
+}
+
+func TestASupersededTrialLastsUntilItsSuccessorIsDecided(t *testing.T) {
+	t.Parallel()
+
+	supersede := func(c *nodes, to string, stages ...int) admin.Rollout {
+		hour := time.Hour.Milliseconds()
+
+		return c.begin(c.Node(0).Admin(), admin.StartRequest{To: to, Supersede: true, Stages: stages, StageMS: hour, BakeMS: hour})
+	}
+
+	for name, tt := range map[string]struct {
+		run  func(c *nodes, operator *admin.Client)
+		left int
+	}{
+		"the fix bakes": {func(c *nodes, operator *admin.Client) {
+			c.awaitPhase(operator, supersede(c, "1.0.2", 100), admin.Baking)
+		}, idleMailers},
+		"the fix completes": {func(c *nodes, operator *admin.Client) {
+			c.finalize(operator, c.awaitPhase(operator, supersede(c, "1.0.2", 100), admin.Baking))
+		}, idleMailers},
+		"the fix waits at a stage": {func(c *nodes, operator *admin.Client) {
+			c.awaitPhase(operator, supersede(c, "1.0.2", 50, 100), admin.Gating)
+		}, idleMailers},
+		"the fix is superseded too": {func(c *nodes, operator *admin.Client) {
+			c.awaitPhase(operator, supersede(c, "1.0.2", 50, 100), admin.Gating)
+			c.Start(node.Config{Release: "1.0.3", Kinds: new(mailServer).kinds()})
+			c.awaitPhase(operator, supersede(c, "1.0.3", 100), admin.Baking)
+		}, idleMailers},
+		"the fix is rolled back": {func(c *nodes, operator *admin.Client) {
+			c.abort(operator, c.awaitPhase(operator, supersede(c, "1.0.2", 50, 100), admin.Gating))
+		}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := newIdleMailers(t, expiring(time.Hour), expiring(10*time.Second))
+				c.bake(c.Node(0).Admin(), "1.0.1")
+				c.Advance(15 * time.Second)
+				c.Start(node.Config{Release: "1.0.2", Kinds: new(mailServer).kinds(expiring(time.Hour)...)})
+				tt.run(c, c.Node(0).Admin())
+				c.Advance(30 * time.Second)
+				wantMailers(t, c, tt.left)
+			})
+		})
+	}
+}
+
 func gatedRollout(c *nodes, stages ...int) admin.Rollout {
 	operator := c.Node(0).Admin()
 	ro := c.begin(operator, admin.StartRequest{To: "1.0.1", Stages: stages, StageMS: 15_000, BakeMS: 15_000, Gates: []string{"errors"}})

@@ -3,10 +3,12 @@ package rollout
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // MaxBake is the longest bake period, in milliseconds: one week.
@@ -39,7 +41,12 @@ func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 		return unmirror(t)
 	}
 
-	return advance(ro, ownership.Completed, ro.Stage, stayedMessage(ro, share), now)
+	message := stayedMessage(ro, share)
+	if wiretext.IsSuperseded(ro.Message) { // the target stays on trial for its successor
+		message = strings.TrimSuffix(ro.Message+" and "+message, " and ")
+	}
+
+	return advance(ro, ownership.Completed, ro.Stage, message, now)
 }
 
 // baked reports whether the mirror of a shard is there for the bake only.

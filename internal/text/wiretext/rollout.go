@@ -7,7 +7,7 @@ import (
 
 const supersededWith = "superseded with "
 
-// Superseded begins the message of a rollout that was aborted in favor of a release. More text may follow a space.
+// Superseded begins the message of a rollout that was ended in favor of a release. More text may follow a space.
 func Superseded(successor string) string { return supersededWith + successor }
 
 // IsSuperseded recognizes [Superseded].

@@ -148,6 +148,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 		Cluster:   c.Cluster,
 		Host:      p.Host,
 		Catalogs:  c.Catalogs,
+		Lifecycle: c.Lifecycle,
 		Readiness: c.Readiness,
 		Log:       c.Log,
 	}
@@ -208,6 +209,7 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 	c.AddTask("compatibility", s.Compat.Task(cfg.Stored.Checkpointed))
 	c.AddLoop(s.Guard.Run)
 	c.AddLoop(s.Guard.RunCheck)
+	c.AddLoop(s.Approval.RunTrial)
 }
 
 func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *preflight.Checker {

@@ -10,8 +10,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
-// A Trial lasts while a rollback may return the processes to the former release. Meanwhile the host keeps the timers and sent
-// messages that it would give up, and expires nothing that the former release would keep. See docs/internals/standing.md.
+// A Trial lasts while a rollback may return the processes to the former release, or a superseding release is about to take them.
+// Meanwhile the host keeps the timers and sent messages that it would give up, and expires nothing that the former release would
+// keep. See docs/internals/standing.md.
 type Trial struct {
 	Former  string         // the release
 	Rollout segue.Revision // that began the trial

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
@@ -19,6 +20,7 @@ import (
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -32,12 +34,14 @@ type Guard struct {
 	Cluster   *cluster.Cluster
 	Host      *host.Host
 	Catalogs  *peer.Catalogs
+	Lifecycle *lifecycle.State
 	Readiness *readiness.Latch
 	Log       *slog.Logger
 
 	withheld string // why the host runs nothing, "" if it may; owned by Follow
 	shards   atomic.Int64
 	outage   atomic.Pointer[outage]
+	trialMu  sync.Mutex // serializes followTrial
 }
 
 // Follow applies the node's rights in a table. The data plane calls it before it acts on that table, from one goroutine at a time.
