@@ -115,7 +115,7 @@ type Config struct {
 	// Optional.
 	Mirrored func() []segue.ShardID
 	// Profile returns what the leader needs to know to place shards on this node. It is
-	// called before each lease renewal and must not block. Optional.
+	// called before each lease renewal, and periodically on the leader. It must not block. Optional.
 	Profile func() ownership.Profile
 	// Blame asks other members whether a silent one is at fault, and returns nil if none confirms that. The leader then waits for one more
 	// lease before it suspends the member. Optional.

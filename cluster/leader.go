@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -61,9 +60,8 @@ func (c *Cluster) lead(ctx context.Context) {
 	})
 
 	term, member := c.raft.Term(), c.Joined()
-	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
 
-	watching.Go(func() { w.stepDownIfUnfit(ctx, term) })
+	watching.Go(func() { c.stepDownIfUnfit(ctx, term) })
 
 	if !c.applyEarlierTerms(ctx, member) {
 		return
@@ -85,6 +83,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer background.Wait()
 	defer cancel()
 
+	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
 	w.confirmed, w.inquiries = member, newInquiries(ctx, c, &background)
 	tick := time.NewTicker(dutyEvery)
 
@@ -159,12 +158,11 @@ func (c *Cluster) whileLeading(ctx context.Context) {
 
 // work is the state that a leader keeps between its passes over the table.
 type work struct {
-	c        *Cluster
-	hosted   time.Time                  // since when this leader has seen a possible first owner
-	fenced   map[segue.NodeID]time.Time // when this leader first saw each node fenced
-	forgot   time.Time                  // the last check for dead members to remove
-	handed   time.Time                  // the last attempt to transfer leadership
-	unhanded atomic.Int32               // consecutive attempts of a sick leader that failed; [work.stepDownIfUnfit] reads it
+	c      *Cluster
+	hosted time.Time                  // since when this leader has seen a possible first owner
+	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
+	forgot time.Time                  // the last check for dead members to remove
+	handed time.Time                  // the last attempt to transfer leadership
 
 	inquiries  *inquiries
 	declaredAt uint64 // the table's index when the failover times were last read

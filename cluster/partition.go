@@ -16,8 +16,9 @@ import (
 // handOverEvery is the interval between a partially partitioned leader's attempts to transfer leadership.
 const handOverEvery = time.Second
 
-// handOverTries is the number of failed transfers after which a sick leader steps down without a successor.
-const handOverTries = 3
+// handOverWithin is how long a sick leader has for a transfer, before it steps down without a successor. Over slow links,
+// no voter catches up within the time of a transfer, and the duties may wait for commits so long that they attempt none.
+const handOverWithin = 2 * time.Second
 
 // fitnessEvery is the interval between a leader's checks whether it should step down.
 const fitnessEvery = 200 * time.Millisecond
@@ -85,22 +86,11 @@ func (c *Cluster) rejoinsSlowly(m *ownership.Member) bool {
 // resignIfUnfit transfers leadership if this leader is partially partitioned, or if it is sick and another voter is known not to be.
 func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	c := w.c
-	if !partitioned && !c.profiles.sick.Load() {
-		w.unhanded.Store(0)
-
+	if (!partitioned && !c.profiles.sick.Load()) || time.Since(w.handed) <= handOverEvery {
 		return
 	}
 
-	if time.Since(w.handed) <= handOverEvery {
-		return
-	}
-
-	heirs := slices.DeleteFunc(voterIDs(c.raft), func(id segue.NodeID) bool {
-		m := c.record(id)
-		reported := c.profiles.of(&m)
-
-		return id == c.id || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
-	})
+	heirs := c.heirs(partitioned)
 
 	switch {
 	case partitioned:
@@ -112,23 +102,48 @@ func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	}
 
 	w.handed = time.Now()
+	c.handOver(ctx, heirs)
+}
 
-	if c.handOver(ctx, heirs) || partitioned || 2*len(heirs) <= len(voterIDs(c.raft)) {
-		w.unhanded.Store(0)
+// heirs returns the other voters that are known to be healthy, or all others if this leader is partially partitioned.
+func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
+	return slices.DeleteFunc(voterIDs(c.raft), func(id segue.NodeID) bool {
+		m := c.record(id)
+		reported := c.profiles.of(&m)
 
-		return
+		return id == c.id || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
+	})
+}
+
+// sickAmongHealthy reports whether this node is sick, while the healthy voters are a majority and can elect without it.
+// It reads the profile anew, because a renewal that waits for a quorum delays the next report.
+func (c *Cluster) sickAmongHealthy() bool {
+	return c.cfg.Profile != nil && c.Inc() != 0 && 2*len(c.heirs(false)) > len(voterIDs(c.raft)) && c.readProfile().Sick != ""
+}
+
+// A sickness measures how long a leader has been sick without interruption.
+type sickness struct{ since time.Time }
+
+// overdue records whether the leader is sick now, and reports whether its time for a transfer has passed.
+func (s *sickness) overdue(sick bool, now time.Time) bool {
+	switch {
+	case !sick:
+		s.since = time.Time{}
+	case s.since.IsZero():
+		s.since = now
 	}
 
-	// Over slow links, no voter catches up within the time of a transfer. The healthy ones are a majority, and can elect without it.
-	w.unhanded.Add(1)
+	return sick && now.Sub(s.since) >= handOverWithin
 }
 
 // stepDownIfUnfit ends a leadership that cannot be transferred, if another voter could do better. A leader that cannot
 // connect may still send heartbeats on old connections, which prevent an election. It runs beside the duties, which then wait
 // for commits, and returns when it has stepped down or ctx is done.
-func (w *work) stepDownIfUnfit(ctx context.Context, term uint64) {
-	c, controls := w.c, stepdown.Of(w.c.raft)
-	sick := func() bool { return c.profiles.sick.Load() && w.unhanded.Load() >= handOverTries }
+func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
+	var spell sickness
+
+	controls := stepdown.Of(c.raft)
+	sick := func() bool { return spell.overdue(c.sickAmongHealthy(), time.Now()) }
 	unfit := func() bool { return sick() || controls.Stranded(term) }
 
 	for clock.Pause(ctx, fitnessEvery) {
@@ -144,6 +159,12 @@ func (w *work) stepDownIfUnfit(ctx context.Context, term uint64) {
 		}
 
 		clock.Pause(ctx, handOverEvery)
+	}
+
+	// Over lossy links, Raft often ends the leadership first. This node would win the next election too: its late messages make
+	// the other voters refuse each other's pre-votes, but not its own.
+	if !c.raft.IsLeader() && c.sickAmongHealthy() {
+		controls.Resign(term)
 	}
 }
 
@@ -191,8 +212,8 @@ func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *str
 	return &connectsBody{Quorum: stepdown.Of(c.raft).Connects(ctx, leader)}, nil
 }
 
-// handOver transfers leadership to the first of some voters that takes it, and reports whether one did.
-func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) bool {
+// handOver transfers leadership to the first of some voters that takes it.
+func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) {
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
 
@@ -201,11 +222,9 @@ func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) bool {
 	for _, id := range heirs {
 		err = c.raft.TransferTo(ctx, id)
 		if err == nil {
-			return true
+			return
 		}
 	}
 
 	c.cfg.Logger.WarnContext(ctx, "failed to transfer leadership to another voter", "err", err)
-
-	return false
 }

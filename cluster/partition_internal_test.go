@@ -1,15 +1,22 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
-func TestRecoveredLeaderForgetsItsFailedTransfers(t *testing.T) {
+func TestRecoveredLeaderForgetsItsSickness(t *testing.T) {
 	t.Parallel()
 
-	w := &work{c: new(Cluster)}
-	w.unhanded.Store(handOverTries - 1)
-	w.resignIfUnfit(t.Context(), false)
+	var s sickness
 
-	if n := w.unhanded.Load(); n != 0 {
-		t.Errorf("%d failed transfers count against a healthy leader; want 0", n)
+	now := time.Now()
+
+	for i, step := range []struct{ sick, overdue bool }{{true, false}, {true, true}, {false, false}, {true, false}, {true, true}} {
+		if got := s.overdue(step.sick, now); got != step.overdue {
+			t.Errorf("check %d: overdue = %t; want %t", i, got, step.overdue)
+		}
+
+		now = now.Add(handOverWithin)
 	}
 }

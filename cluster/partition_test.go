@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -35,17 +36,18 @@ func (h faultyHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 
-	return narrowConn{conn, h.fault}, nil
+	return narrowConn{conn, h.fault, 1000}, nil
 }
 
 type narrowConn struct {
 	net.Conn
 
 	fault *atomic.Bool
+	limit int
 }
 
 func (c narrowConn) Write(b []byte) (int, error) {
-	if c.fault.Load() && len(b) > 1000 {
+	if c.fault.Load() && len(b) > c.limit {
 		return 0, syscall.ETIMEDOUT
 	}
 
@@ -127,4 +129,99 @@ func TestLeaderThatCannotConnectStepsDownOnlyForANodeThatCan(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A limitedHost can lose the ability to open connections, and that to send long messages, separately.
+type limitedHost struct {
+	*memnet.Host
+
+	closed, narrow atomic.Bool
+}
+
+func (h *limitedHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if h.closed.Load() {
+		return nil, syscall.ETIMEDOUT
+	}
+
+	conn, err := h.Host.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+
+	return narrowConn{conn, &h.narrow, 2000}, nil // enough for a handshake
+}
+
+// A leader with lossy links loses its quorum now and then. If it is elected again, its heartbeats pass, but not its first entry.
+func TestSickLeaderThatLostItsQuorumDoesNotKeepLeading(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		var sick atomic.Bool
+
+		bed, hosts := simulated(t), map[*memnet.Host]*limitedHost{}
+		bed.wrap = func(h *memnet.Host) gossip.Network {
+			hosts[h] = &limitedHost{Host: h}
+
+			return hosts[h]
+		}
+
+		healthy := cluster.Config{Keys: keys(t), Voters: 3, Profile: func() (p ownership.Profile) { return p }}
+		first := healthy
+		first.Profile = func() (p ownership.Profile) {
+			if sick.Load() {
+				p.Sick = "its links lose packets"
+			}
+
+			return p
+		}
+
+		nodes := bed.voters(t, first, healthy, healthy)
+		leader, term := nodes[0], nodes[0].Status().Term
+		closeOthers := func(closed bool) {
+			for _, n := range nodes[1:] {
+				hosts[n.host].closed.Store(closed)
+			}
+		}
+
+		closeOthers(true) // only the leader can win an election
+		hosts[leader.host].narrow.Store(true)
+		sick.Store(true)
+		bed.network.CutWhere(func(memnet.Way) bool { return true })
+		bed.network.Reset(func(memnet.Way) bool { return true })
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+
+		var proposals sync.WaitGroup
+
+		for range 8 { // together too long for the leader's connections
+			proposals.Go(func() {
+				if _, err := leader.Propose(ctx, ownership.Fence{Node: segue.NodeID{1}, Inc: 1, Reason: strings.Repeat("x", 1000)}); err == nil {
+					t.Error("an entry that no follower got was committed")
+				}
+			})
+		}
+
+		proposals.Wait()
+
+		poll(t, "the leader loses its quorum", func() bool { return leader.Status().Leader != leader.ID() })
+		bed.network.CutWhere(func(memnet.Way) bool { return false })
+		time.Sleep(4500 * time.Millisecond) // covers an election, but not the abstention
+
+		if now := leader.Status().Term; now != term {
+			t.Errorf("the sick node is in term %d; want no campaign after term %d", now, term)
+		}
+
+		poll(t, "the only possible winner leads again", func() bool {
+			s := nodes[2].Status()
+
+			return s.Leader == leader.ID() && s.Term > term
+		})
+		closeOthers(false)
+		time.Sleep(20 * time.Second) // covers the leader's decision and an election
+
+		if now := nodes[2].Status().Leader; now.IsZero() || now == leader.ID() {
+			t.Errorf("node %s leads; want a healthy one instead of node %s", now, leader.ID())
+		}
+	})
 }

@@ -43,6 +43,7 @@ type profiles struct {
 	repeatAt time.Time      // when to resend the profile after a failed report, or zero; owned by the same goroutine
 	unproven atomic.Bool    // see [Cluster.ReportedUnproven]
 	sick     atomic.Bool    // the latest profile has Sick set
+	reading  sync.Mutex     // serializes the calls of [Config].Profile
 
 	mu       sync.Mutex // guards the field below
 	reported map[segue.NodeID]profileBody
@@ -64,8 +65,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Time{}
 	}
 
-	body := &profileBody{Inc: c.Inc(), Profile: c.cfg.Profile(), Withdrawn: c.withdrawn.Load()}
-	c.profiles.sick.Store(body.Profile.Sick != "")
+	body := &profileBody{Inc: c.Inc(), Profile: c.readProfile(), Withdrawn: c.withdrawn.Load()}
 
 	if c.cfg.Standings != nil {
 		body.Standings = c.cfg.Standings()
@@ -87,6 +87,17 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 	c.profiles.unproven.Store(receipt.profile.Unproven())
 
 	return nil
+}
+
+// readProfile returns this node's current profile, and records whether it is sick.
+func (c *Cluster) readProfile() ownership.Profile {
+	c.profiles.reading.Lock()
+	defer c.profiles.reading.Unlock()
+
+	p := c.cfg.Profile()
+	c.profiles.sick.Store(p.Sick != "")
+
+	return p
 }
 
 // ReportedUnproven reports whether the leader may consider this node's release unchecked or

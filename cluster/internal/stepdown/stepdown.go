@@ -16,7 +16,7 @@ type Controls struct {
 	// It counts itself, and no other node with the given ID.
 	Connects func(ctx context.Context, without segue.NodeID) bool
 	// Resign makes the leader of a term fall silent, so that the other voters elect a new one. That takes longer than a
-	// transfer, but needs no working link.
+	// transfer, but needs no working link. The node then abstains from campaigning, even if its leadership had already ended.
 	Resign func(term uint64)
 }
 
