@@ -97,7 +97,9 @@ func (s *Service) mayRemove(h *backupfile.Header) (err error) {
 		}
 	})
 
-	if onlyKeys := len(h.Scope.Keys) > 0 && len(h.Scope.Prefixes)+len(h.Scope.Kinds) == 0; h.Lossy() && !onlyKeys { // an undo names its keys
+	// An undo of a restore names its keys.
+	onlyKeys := len(h.Scope.Keys) > 0 && len(h.Scope.Prefixes)+len(h.Scope.Kinds) == 0
+	if h.Lossy() && !onlyKeys {
 		err = errors.New("lacks lost processes")
 	}
 
