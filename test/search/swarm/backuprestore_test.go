@@ -159,7 +159,9 @@ func (r *recovery) show() {
 		var a plainAccount
 
 		p, err := c.SavedProcess(ctx, admin.SavedProcessRequest{BackupRef: admin.BackupRef{Backup: r.source.ID}, Process: address})
-		if err == nil && (json.Unmarshal(p.State, &a) != nil || a.Size != 1 || a.Entries[savedEntry] != entry{1, r.release.version}) {
+		unread := json.Unmarshal(p.State, &a) //nolint:musttag // a state is shown with its field names
+
+		if err == nil && (unread != nil || a.Size != 1 || a.Entries[savedEntry] != entry{1, r.release.version}) {
 			r.violatef("show", "the backup has %s as %s: %s", address, p.State, p.Reason)
 		}
 

@@ -18,7 +18,7 @@ import (
 const (
 	crashLoopFault = "crash loop"
 
-	// probationTime is how long after an activation hook a crash counts against it: two seconds, and the write that clears it.
+	// A crash counts against an activation hook for this long: two seconds, and the write that clears the probation.
 	probationTime = 2*time.Second + 100*time.Millisecond
 )
 

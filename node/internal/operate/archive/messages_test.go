@@ -18,6 +18,8 @@ const payers = 60
 
 // Each payer pays a receiver of its own, whose turn is slow. A backup begins amid those payments.
 func TestMessagesInFlightAreRestoredOnce(t *testing.T) {
+	t.Parallel()
+
 	for _, scheduled := range []bool{true, false} {
 		for _, existing := range []bool{true, false} {
 			t.Run(fmt.Sprintf("scheduled=%t,existing receivers=%t", scheduled, existing), func(t *testing.T) {
