@@ -65,7 +65,7 @@ func TestDamageIsUndoneAfterTheFix(t *testing.T) {
 			want.Balance = 100 // a restore replaces the whole state
 		}
 
-		fleettest.Must(t, json.Unmarshal(tr.callAccount(n, "statement", "{}"), &got))
+		fleettest.Must(t, json.Unmarshal(tr.callAccount(n, "statement", "{}"), &got)) //nolint:musttag // the service uses the field names
 
 		if got != want {
 			t.Errorf("account %d is %+v, want %+v", n, got, want)
