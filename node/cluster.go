@@ -39,11 +39,17 @@ func (n *Node) openCluster(shared *core.Config, stored *storage.Config) error {
 		return fmt.Errorf("encode the steps: %w", err)
 	}
 
+	options, err := wire.Marshal(shared.Options)
+	if err != nil {
+		return fmt.Errorf("encode the options of kinds: %w", err)
+	}
+
 	catalog := shared.Catalog()
 	introduction := stored.Introduce(map[string][]byte{
 		peer.ExtManifests:   manifests,
 		peer.ExtCatalog:     catalog.Encode(),
 		peer.ExtSteps:       steps,
+		peer.ExtOptions:     options,
 		image.ExtLargeState: {},
 		image.ExtPatches:    {},
 		image.ExtMajors:     {},

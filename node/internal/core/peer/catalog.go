@@ -21,6 +21,9 @@ import (
 // ExtCatalog is the entry of a node's introduction with its [Catalog]. Segue 0.2.0 sends none.
 const ExtCatalog = "messages"
 
+// ExtOptions is the entry of a node's introduction with the options of its kinds. Segue 0.6.0 sends none.
+const ExtOptions = "options"
+
 // greetInterval is the timeout of a round of connection attempts, and the pause after it.
 const greetInterval = time.Second
 
@@ -30,8 +33,8 @@ type Catalog struct {
 	Release string `msgpack:"r"`
 	// Heads has the version of each message by [MessageName], 0 for one without content.
 	Heads map[string]schema.Version `msgpack:"h"`
-	// Options has an entry for each kind. Segue 0.6.0 sends none.
-	Options map[string]kind.Options `msgpack:"o,omitempty"`
+	// Options has an entry for each kind. It is sent as [ExtOptions], because released nodes refuse a request whose catalog has it.
+	Options map[string]kind.Options `msgpack:"-"`
 }
 
 // MessageName qualifies a message with its kind. That is also the name of its schema.
@@ -68,7 +71,7 @@ func (c *Catalogs) Own() *Catalog { return &c.own }
 
 // Encode returns the catalog as an [ExtCatalog].
 func (c *Catalog) Encode() []byte {
-	b, _ := wire.Marshal(c) // cannot fail: a catalog holds only texts and numbers
+	b, _ := wire.Marshal(c) // cannot fail: a catalog holds only names and numbers
 
 	return b
 }
@@ -79,6 +82,8 @@ func (c *Catalogs) Introduced(id segue.NodeID, entries map[string][]byte) {
 	if wire.UnmarshalOpen(entries[ExtCatalog], &catalog, codec.Limits()) != nil {
 		catalog = Catalog{}
 	}
+
+	_ = wire.UnmarshalOpen(entries[ExtOptions], &catalog.Options, codec.Limits()) // after an error they stay unknown
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

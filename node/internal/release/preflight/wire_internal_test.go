@@ -7,7 +7,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/core/kind"
+	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
 	"github.com/segue-cluster/segue/node/internal/release/replay"
 )
@@ -63,4 +66,18 @@ func TestPreflightWireFormat(t *testing.T) {
 	wiretest.Message(t, "store", &StoreResponse{Unusable: "why"})
 	wiretest.Message(t, "weigh", &MeasureRequest{To: id})
 	wiretest.Message(t, "weighed", &MeasureResponse{Heavy: []oversized{{Process: "page/home", Bytes: 1, Pause: 2, Stays: "why"}}})
+}
+
+// Released nodes refuse a request with a field that they do not know.
+func TestStrandedRequestOmitsTheOptionsOfKinds(t *testing.T) {
+	t.Parallel()
+
+	b, err := wire.Marshal(&StrandedRequest{Kinds: []string{"page"}, Catalog: peer.Catalog{
+		Release: "1.0.0", Heads: map[string]schema.Version{"page.visit": 1}, Options: map[string]kind.Options{"page": {"ExpireIdle": "1h"}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	wiretest.Golden(t, "stranded", b)
 }
