@@ -19,7 +19,7 @@ func (d *deployment) admin() *admin.Client {
 
 // rollOut moves all shards to the running pods of a release, and waits for a phase: with
 // [admin.Baking] the rollout stays there.
-func (d *deployment) rollOut(release string, until admin.Phase) {
+func (d *deployment) rollOut(release string, until admin.Phase) admin.Rollout {
 	bake := time.Second
 	if until == admin.Baking {
 		bake = time.Hour
@@ -31,6 +31,8 @@ func (d *deployment) rollOut(release string, until admin.Phase) {
 	}
 
 	d.await(rollout, until, release)
+
+	return rollout
 }
 
 // undo returns from the baking rollout to a release, by a new rollout.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -150,13 +149,7 @@ func TestReleasedNodeTakesPartInAPartialRestore(t *testing.T) {
 			_, err := ds.admin().Backup(t.Context(), &file, nil)
 			fleettest.Must(t, err)
 
-			// The audit fails unless the restore discards these donations.
-			for _, c := range ds.dollars {
-				url := "http://" + ds.gateways()[0] + "/v1/call/campaign/" + c.Key + "/donate"
-
-				_, err = fleet.Post(t.Context(), &http.Client{Timeout: fleettest.Timeout}, url, `{"id":99,"donor":"d","cents":1}`)
-				fleettest.Must(t, err)
-			}
+			ds.donateUnrecorded()
 
 			o := admin.RestoreOptions{Select: &admin.RestoreSelection{Kinds: []string{"campaign"}}}
 
