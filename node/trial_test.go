@@ -19,13 +19,14 @@ type mailTrial struct {
 	*nodes
 
 	good, bad mailServer
+	options   []node.KindOption
 	rollout   admin.Rollout
 }
 
 func newMailTrial(t *testing.T, panics bool, options ...node.KindOption) *mailTrial {
 	t.Helper()
 
-	m := &mailTrial{}
+	m := &mailTrial{options: options}
 	m.good.up.Store(true)
 	m.bad.panics.Store(panics)
 	m.nodes = newNodes(t,
@@ -44,7 +45,7 @@ func (m *mailTrial) log(process string) mailLog {
 }
 
 // eachFailure runs a test for each way in which a handler fails. The attempts are those of one message on one release.
-func eachFailure(t *testing.T, test func(t *testing.T, m *mailTrial, attempts, deadLetters int)) {
+func eachFailure(t *testing.T, test func(t *testing.T, m *mailTrial, attempts, deadLetters int), options ...node.KindOption) {
 	t.Helper()
 
 	for name, tt := range map[string]struct {
@@ -60,7 +61,7 @@ func eachFailure(t *testing.T, test func(t *testing.T, m *mailTrial, attempts, d
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				m := newMailTrial(t, tt.panics, tt.options...)
+				m := newMailTrial(t, tt.panics, slices.Concat(tt.options, options)...)
 				m.order("mailer/a", mailOrder{Timer: "timer", Send: []string{"sent"}})
 				m.order("mailer/b", mailOrder{To: "mailer/new", Send: []string{"first"}})
 				m.Advance(20 * time.Second)
@@ -111,6 +112,30 @@ func TestFailuresOnTrialAreSettledWhenTheRolloutCompletes(t *testing.T) {
 		wantMailLog(t, m.Node(0), "mailer/a", 2*attempts)
 		wantMailLog(t, m.Node(0), "mailer/new", attempts)
 	})
+}
+
+func TestFailuresThatRecurOnTheNextReleaseAreSettledAsWithoutATrial(t *testing.T) {
+	t.Parallel()
+
+	for name, end := range map[string]func(*mailTrial){
+		"abort": func(m *mailTrial) { m.abort(m.Node(0).Admin(), m.rollout) },
+		"supersede": func(m *mailTrial) {
+			m.Start(node.Config{Release: "1.0.2", Kinds: m.good.kinds(m.options...)})
+			m.follow(m.Node(0), admin.StartRequest{To: "1.0.2", Supersede: true, Stages: []int{100}, BakeMS: 10_000})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			eachFailure(t, func(t *testing.T, m *mailTrial, _, deadLetters int) {
+				t.Helper()
+				m.good.up.Store(false)
+				m.good.panics.Store(m.bad.panics.Load())
+				end(m)
+				m.Advance(time.Minute)
+				wantDeadMail(t, m.Node(0), deadLetters, "")
+			}, node.Snapshots()) // in a poisoned process, the further messages would wait for its repair
+		})
+	}
 }
 
 type mailRefund struct{ Declines, Sends, Arms bool }

@@ -293,8 +293,8 @@ func (h *Host) putTimer(p *process, t *timer) {
 	h.timers.arm(t)
 }
 
-// timerPanicked abandons a timer whose handler has panicked, if it fires once and has a retry policy, or if the release is on
-// trial.
+// timerPanicked abandons a timer whose handler has panicked, if it fires once and has a retry policy, if it holds a sent message,
+// or if the release is on trial.
 func (h *Host) timerPanicked(p *process, f firing, err error) {
 	if f.timer == nil {
 		return
@@ -307,7 +307,10 @@ func (h *Host) timerPanicked(p *process, f firing, err error) {
 		return
 	}
 
-	if m := p.kind.Handlers[f.body.Name]; f.period == 0 && (f.note.failures > 0 || (m != nil && p.kind.RetryOf(m) != nil)) {
+	m := p.kind.Handlers[f.body.Name]
+	retried := f.note.failures > 0 || (m != nil && p.kind.RetryOf(m) != nil)
+
+	if f.holdsMessage() || (f.period == 0 && retried) {
 		h.abandonTimer(p, f, abandonment{reason: err.Error()})
 	} else if h.trial.Load() != nil {
 		h.abandonTimer(p, f, abandonment{tick: f.period > 0})
