@@ -20,8 +20,9 @@ const (
 	foreign = "0.1.0" // it cannot read any wallet
 )
 
-// delay is that of timers and retries. It is long enough for a member of a block to stay packed.
-const delay = 100 * time.Second
+// delay is that of timers and retries. It is long enough for a member of a block to stay packed, and outlasts the retry of
+// suspected timers after two crashes.
+const delay = 150 * time.Second
 
 // An amount is the content of a state, message or reply: euros in the older release, cents in the newer.
 type amount interface{ cents() int64 }
@@ -165,6 +166,7 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[purse[A]], till *schema.K
 			}, retried(1)...),
 			node.Query("total", func(_ *node.Turn, w *purse[A], _ struct{}) (total, error) { return total{w.Amount.cents()}, nil })),
 		node.NewKind(till,
+			node.Snapshots(), // a till that has kept a gift exists, and a panic would poison it
 			node.OnActivate(func(_ context.Context, key string, _ *total) (func(node.Reason), error) {
 				if "till/"+key == closedTill && !s.repaired.Load() {
 					return nil, errDown

@@ -4,6 +4,7 @@ package parts_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -94,7 +95,12 @@ func (w *world) fill(m *machine) {
 	}
 
 	w.Advance(6 * time.Second) // an outbox with a waiting message records its dead letters every 5 s
-	w.wantLetters()
+
+	if w.tried { // it keeps the failed messages for the older release
+		w.check(w.wantLetters(nil))
+	} else {
+		w.check(w.wantLetters(w.letters()))
+	}
 }
 
 // order returns the reply in cents. Only the order for a cached reply has a request ID.
@@ -121,26 +127,43 @@ func send[A amount](w *world, m *machine, x wallet, p part) (int64, error) {
 	return reply.cents(), err
 }
 
-// wantLetters requires the two dead letters of each wallet with that part, and no others.
-func (w *world) wantLetters() {
+// letters returns the messages of the dead letters, by the process that must hold them.
+func (w *world) letters() map[string][]string {
+	held := map[string][]string{}
+
+	for _, x := range w.wallets {
+		if !slices.Contains(x.parts, deadLetters) {
+			continue
+		}
+
+		holder := x.address
+		if w.tried { // the receiver has kept the message
+			holder = brokenTill
+		}
+
+		held[x.address] = append(held[x.address], "bonus")
+		held[holder] = append(held[holder], "gift")
+	}
+
+	return held
+}
+
+// wantLetters requires the given dead letters, and no others.
+func (w *world) wantLetters(want map[string][]string) error {
 	list, err := w.Admin().DeadLetters(w.Context(), "")
 	w.check(err)
 
 	held := map[string][]string{}
 	for _, letter := range list.Letters {
 		held[letter.Process] = append(held[letter.Process], letter.Message)
+		slices.Sort(held[letter.Process])
 	}
 
-	for _, x := range w.wallets {
-		var want []string
-		if slices.Contains(x.parts, deadLetters) {
-			want = []string{"bonus", "gift"}
-		}
-
-		if got := slices.Sorted(slices.Values(held[x.address])); !slices.Equal(got, want) {
-			w.Fatalf("%s has the dead letters %q, want %q; errors: %q", x, got, want, list.Errors)
-		}
+	if !maps.EqualFunc(held, want, slices.Equal) {
+		return fmt.Errorf("the dead letters are %q, want %q; errors: %q", held, want, list.Errors)
 	}
+
+	return nil
 }
 
 func (w *world) wantTotal(what, address string, want int64) {
@@ -164,14 +187,17 @@ func (w *world) verify() {
 		w.wantTotal("before its timers, "+x.String(), x.address, x.cents(state, replies))
 	}
 
-	w.wantLetters()
+	if w.tried { // the messages must first fail on the older release too
+		w.Eventually(func() error { return w.wantLetters(w.letters()) })
+	} else {
+		w.check(w.wantLetters(w.letters()))
+	}
+
 	w.service.repaired.Store(true)
 
-	for _, x := range w.wallets {
-		if slices.Contains(x.parts, deadLetters) {
-			_, err := w.Admin().ResolveDeadLetters(w.Context(), admin.RetryDeadLetters, admin.DeadLetterRequest{Process: x.address, All: true})
-			w.check(err)
-		}
+	for holder := range w.letters() {
+		_, err := w.Admin().ResolveDeadLetters(w.Context(), admin.RetryDeadLetters, admin.DeadLetterRequest{Process: holder, All: true})
+		w.check(err)
 	}
 
 	w.Advance(delay + time.Second)
