@@ -99,7 +99,7 @@ func TestReadOnlyTokenOnEveryRoute(t *testing.T) {
 
 		want := []string{
 			"countStoredVersions", "getCookies", "getForecast", "getRaft", "getRollout", "getStatus", "getTop", "getTrouble", "getVersion",
-			"listCopies", "listDeadLetters", "listEvents", "listLosses",
+			"listBackups", "listCopies", "listDeadLetters", "listEvents", "listLosses",
 			"listMembers", "listOwners", "listQuarantined", "listRollouts", "listVersions", "locateProcess", "planRollout",
 		}
 		if diff := cmp.Diff(want, allowed); diff != "" {
