@@ -423,6 +423,8 @@ func (c fallBehind) run(w *ward) {
 	w.Heal()
 
 	if c.pairs {
+		// A stream that resumes after the partition would still deliver the write.
+		w.Network().CutWhere(func(way memnet.Way) bool { return way.From == w.addrOf(owner) && way.To == w.addrOf(mirror) })
 		w.delay(400*time.Millisecond, owner, w.leader)
 		w.Await("a pairing is open", func() bool { return w.owners(w.leader)[shardOf(key)].Session != 0 })
 	}
