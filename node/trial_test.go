@@ -266,7 +266,7 @@ func TestKeptFailuresCanBeCanceledAndHoldNothingUp(t *testing.T) {
 		m.order("mailer/busy", mailOrder{Timer: "local"})
 		m.Advance(time.Second)
 		wantMailLog(t, m.Node(0), "mailer/busy", 3*batch+1, "local")
-		wantDeadMail(t, m.Node(0), 3*batch-limit, "")
+		wantDeadMail(t, m.Node(0), 3*batch-limit+1, "") // with that of the canceled timer
 
 		m.abort(m.Node(0).Admin(), m.rollout)
 		m.Advance(10 * time.Second)

@@ -486,6 +486,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 
 	for id, set := range asks.set {
 		if x := p.timers[id]; x != nil {
+			h.settleKept(p, x)
 			h.timers.disarm(x)
 			delete(p.timers, id)
 		}

@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
@@ -61,8 +62,8 @@ const (
 	manyKept     = 64       // from this number on, kept timers take noticeable time to encode in each write
 )
 
-// mayKeep reports whether the release is on trial, and there is room for a further failure of p.
-func (h *Host) mayKeep(p *process) bool {
+// mayKeep reports whether the release is on trial, the former one can take a failed message of p, and there is room for it.
+func (h *Host) mayKeep(p *process, body handoff.Body) bool {
 	t := h.trial.Load()
 	if t == nil {
 		return false
@@ -70,7 +71,35 @@ func (h *Host) mayKeep(p *process) bool {
 
 	_, kept := p.backlogs()
 
-	return !kept.full() && t.keptBytes.Load() < maxKeptBytes
+	return !kept.full() && t.keptBytes.Load() < maxKeptBytes && t.formerTakes(p, body)
+}
+
+// formerTakes reports whether the former release can take p with a timer for a message. A timer that does not convert would keep
+// the whole process from its mirror, and one without a handler would wait for ever.
+func (t *Trial) formerTakes(p *process, body handoff.Body) bool {
+	heads, prefix := t.Heads(), p.Addr.Kind+"."
+	head, defined := heads[prefix+body.Name]
+
+	if heads != nil && !defined {
+		for name := range heads {
+			if strings.HasPrefix(name, prefix) {
+				return false
+			}
+		}
+
+		return true // it lacks the kind, and parks the process unread
+	}
+
+	m := p.kind.Handlers[body.Name]
+	if m == nil || m.Message == nil {
+		return true
+	}
+
+	if !defined {
+		head = m.Message.Manifest().Oldest
+	}
+
+	return m.Message.Downgrade(&body, head) == nil
 }
 
 // keepsMany reports whether a trial slows the turns of p, which is no fault of the release.
@@ -101,6 +130,17 @@ func (h *Host) keep(p *process, f firing, reason string) {
 
 	p.setRetryNote(t.id, note)
 	h.putTimer(p, t)
+}
+
+// settleKept makes the dead letter that a trial has put off for a timer that will not fire, and reports whether there was one.
+// The lock of p is held.
+func (h *Host) settleKept(p *process, t *timer) bool {
+	reason := parseKeepNote(p.Notes()[extRetry+t.id]).reason
+	if reason != "" {
+		h.settleFailure(p, t, reason)
+	}
+
+	return reason != ""
 }
 
 // runKept is the turn of a timer that this release has kept. It reports false if the handler is to run.
@@ -142,7 +182,7 @@ func (h *Host) runKept(p *process, id string) (_ handoff.Ran, kept bool) {
 // it. The turn that panicked cannot keep it, because that turn is neither mirrored nor stored.
 func (h *Host) awaitResend(p *process, req *handoff.Request, err error) bool {
 	t := h.trial.Load()
-	if t == nil || req.Want != WantNothing || !h.mayKeep(p) {
+	if t == nil || req.Want != WantNothing || !h.mayKeep(p, req.Body) {
 		return false
 	}
 

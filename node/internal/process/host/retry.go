@@ -58,6 +58,9 @@ type retryNote struct {
 	kept     keepNote
 }
 
+// owesLetter reports whether a further failure makes a dead letter even without a policy, because another release would have.
+func (n retryNote) owesLetter() bool { return n.failures > 0 || n.kept.reason != "" }
+
 // retryNoteOf returns the zero value unless a timer is a pending retry.
 func (p *process) retryNoteOf(id string) (n retryNote) {
 	if note := p.Notes()[extRetry+id]; note != nil {
@@ -180,7 +183,7 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 		h.countFailure(Dropped)
 
 		return
-	case policy == nil && f.note.failures == 0: // without a policy, a retry that another release set becomes a dead letter
+	case policy == nil && !f.note.owesLetter():
 		h.giveUp(p, f, "", final)
 
 		return
@@ -228,7 +231,7 @@ func (t *timer) ownBody() handoff.Body {
 // giveUp settles a timer or sent message that this release will not run again: as a dead letter with the reason or, if that is
 // empty, by dropping it. On trial that is put off, unless the failure is final.
 func (h *Host) giveUp(p *process, f firing, reason string, final bool) {
-	keep := !final && h.mayKeep(p)
+	keep := !final && h.mayKeep(p, f.body)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -308,7 +311,7 @@ func (h *Host) timerPanicked(p *process, f firing, err error) {
 	}
 
 	m := p.kind.Handlers[f.body.Name]
-	retried := f.note.failures > 0 || (m != nil && p.kind.RetryOf(m) != nil)
+	retried := f.note.owesLetter() || (m != nil && p.kind.RetryOf(m) != nil)
 
 	if f.holdsMessage() || (f.period == 0 && retried) {
 		h.abandonTimer(p, f, abandonment{reason: err.Error()})
@@ -338,9 +341,11 @@ func (h *Host) clearTimers(p *process) {
 	var held []handoff.Timer
 
 	for id, t := range p.timers {
-		if note, own := h.keptHere(p, id); own && p.periodOf(id) == 0 {
-			h.settleFailure(p, t, note.reason)
-		} else if t.holdsMessage() {
+		switch _, own := h.keptHere(p, id); {
+		case h.settleKept(p, t):
+		case own && p.periodOf(id) == 0:
+			h.countFailure(Dropped)
+		case t.holdsMessage():
 			held = append(held, handoff.Timer{ID: id, Body: t.body})
 		}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
@@ -18,6 +19,8 @@ type Trial struct {
 	Rollout segue.Revision // that began the trial
 	// Options returns the options of the former release's kinds, or nil if they are unknown.
 	Options func() map[string]kind.Options
+	// Heads returns the versions of its messages by KIND.NAME, or nil if they are unknown.
+	Heads func() map[string]schema.Version
 
 	keptBytes atomic.Int64
 

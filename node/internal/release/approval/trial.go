@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
@@ -43,28 +44,32 @@ func (g *Guard) followTrial(t *ownership.Table) {
 
 	trial := g.Host.Trial()
 	if trial == nil || trial.Former != former || trial.Rollout != revision {
-		trial = &host.Trial{Former: former, Rollout: revision, Options: g.cachedOptions(former)}
+		trial = &host.Trial{
+			Former: former, Rollout: revision, Options: cached(g.Catalogs.OptionsOf, former), Heads: cached(g.Catalogs.HeadsOf, former),
+		}
 		g.Host.SetTrial(trial)
 	}
 
-	trial.Options() // fills the cache before the first expiry needs it
+	// These calls fill the caches while the former release has nodes.
+	trial.Options()
+	trial.Heads()
 }
 
-// cachedOptions returns a lookup of a release's options that still answers when its nodes have left with their catalogs.
-func (g *Guard) cachedOptions(release string) func() map[string]kind.Options {
-	var cache atomic.Pointer[map[string]kind.Options]
+// cached returns a lookup in a release's catalog that still answers when its nodes have left with their catalogs.
+func cached[V kind.Options | schema.Version](lookup func(release string) map[string]V, release string) func() map[string]V {
+	var cache atomic.Pointer[map[string]V]
 
-	return func() map[string]kind.Options {
+	return func() map[string]V {
 		if known := cache.Load(); known != nil {
 			return *known
 		}
 
-		options := g.Catalogs.OptionsOf(release)
-		if options != nil {
-			cache.Store(&options)
+		found := lookup(release)
+		if found != nil {
+			cache.Store(&found)
 		}
 
-		return options
+		return found
 	}
 }
 
