@@ -27,9 +27,10 @@ func TestRolloutFromReleasedNodesIsBackedUp(t *testing.T) {
 
 		rollout := d.rollOut("1.0.1", admin.Completed)
 
-		ds.donateUnrecorded()
-		ds.restoreBefore(rollout, admin.TimersResume) // released nodes know no other
-		ds.audit()
+		if b != released(t)[1] { // Segue 0.2.0 cannot restore into a running cluster
+			ds.donateUnrecorded()
+			ds.restoreBefore(rollout, admin.TimersResume) // released nodes know no other
+		}
 
 		d.stop(replicas)
 		ds.donateUnrecorded()
@@ -63,5 +64,11 @@ func (ds *donors) restoreBefore(rollout admin.Rollout, timers admin.RestoreTimer
 
 	if got := r.Partial.Replaced.Count; got != uint64(len(ds.dollars)) || r.Partial.Undo == "" {
 		ds.t.Errorf("the restore reports %+v, want %d replaced campaigns and a backup to undo it", r.Partial, len(ds.dollars))
+	}
+
+	for _, c := range ds.dollars {
+		if total, err := ds.load.Total(ds.t.Context(), c); err != nil || total.Donations != c.Acknowledged() {
+			ds.t.Errorf("campaign %s has %+v, %v; want %d donations", c.Key, total, err, c.Acknowledged())
+		}
 	}
 }
