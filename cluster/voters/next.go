@@ -236,6 +236,12 @@ func (k *planner) transfer() Action {
 		return wait("the leader is leaving, and no remaining voter has caught up")
 	}
 
+	// A request to leave reaches only the leader of the time. Two leaving voters would pass leadership back and forth before either
+	// has heard the other's, and no replacement would follow one of them for long enough to vote.
+	if heirs[0].member.Draining && k.view.Now.Sub(k.view.Changed) < k.cfg.MinStable {
+		return wait("the leader is leaving, and the other voters may be leaving too")
+	}
+
 	return act(Transfer, &heirs[0], "the leader is leaving")
 }
 

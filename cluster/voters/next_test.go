@@ -65,6 +65,18 @@ func forget(v *voters.View, n byte) {
 	v.Table.Apply(v.Table.Index+1, ownership.Leave{Node: node(n), Inc: v.Table.Members[node(n)].Inc})
 }
 
+// leaveAmidDrains makes all voters drain and the leader leave, before a nonvoter may vote.
+func leaveAmidDrains(v *voters.View) {
+	for n := range byte(3) {
+		drain(v, n+1)
+	}
+
+	v.Leaving[node(1)] = now
+
+	alter(v, 4, func(p *voters.Progress) { p.Stable = now })
+	alter(v, 5, func(p *voters.Progress) { p.Stable = now })
+}
+
 // alter changes the progress of a node.
 func alter(v *voters.View, n byte, f func(p *voters.Progress)) {
 	p := v.Progress[node(n)]
@@ -118,6 +130,11 @@ func TestNext(t *testing.T) {
 			alter(v, 2, func(p *voters.Progress) { p.Commit = 200 })
 			alter(v, 3, func(p *voters.Progress) { p.Term = 2 })
 		}, voters.Transfer, 4, ""},
+		{"the leader is leaving, heirs drain", leaveAmidDrains, voters.Transfer, 2, "the leader is leaving"},
+		{"a new leader is leaving, heirs drain", func(v *voters.View) {
+			leaveAmidDrains(v)
+			v.Changed = now.Add(-5 * time.Millisecond)
+		}, voters.Wait, 0, "may be leaving too"},
 		{"the leader is leaving, nobody stays", func(v *voters.View) {
 			for n := range byte(5) {
 				v.Leaving[node(n+1)] = now
