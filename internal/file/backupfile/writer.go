@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+
+	"github.com/segue-cluster/segue"
 )
 
 const bufferSize = 64 << 10
@@ -36,11 +38,16 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 }
 
 // Add writes a process.
-func (w *Writer) Add(p Process) error {
-	address := p.Address.String()
-	w.Totals.Count(p.Condition)
+func (w *Writer) Add(p Process) error { return w.AddParts(p.Address, p.Condition, p.Record) }
 
-	return w.frame(frameProcess, binary.BigEndian.AppendUint16([]byte{byte(p.Condition)}, uint16(len(address))), []byte(address), p.Record)
+// AddParts writes a process whose record is the concatenation of the parts.
+func (w *Writer) AddParts(addr segue.Address, c Condition, record ...[]byte) error {
+	address := addr.String()
+	head := append(binary.BigEndian.AppendUint16([]byte{byte(c)}, uint16(len(address))), address...)
+
+	w.Totals.Count(c)
+
+	return w.frame(frameProcess, append([][]byte{head}, record...)...)
 }
 
 // Close writes the trailer. It does not close the underlying writer.

@@ -2,12 +2,14 @@ package image
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // ForBackup turns a [Checkpoint] or [Store] image into an [Opaque] one, without decoding the state. The result
@@ -73,20 +75,43 @@ func DelayTimers(r *handoff.Record, by time.Duration) {
 	}
 }
 
-// Backdate returns an [Opaque] record whose timers count from some time before it was made.
-func (x *Codec) Backdate(record []byte, by time.Duration) ([]byte, error) {
-	saved := handoff.Sealed{Bytes: record}
-	if r, err := saved.Record(x.Now()); err != nil || len(r.Timers) == 0 {
-		return record, err
+// timersField is the encoded name of [handoff.Record].Timers.
+const timersField = "i"
+
+// Backdate returns an [Opaque] record whose timers count from some time before it was made. The result is in parts that refer to
+// the record, because a node has admitted no further copy of a large one.
+func Backdate(record []byte, by time.Duration) (parts [][]byte, err error) {
+	fields, err := wire.SplitMap(record, nil)
+	if err != nil {
+		return nil, fmt.Errorf("decode record: %w", err)
 	}
 
-	sealed, err := saved.Amend(x.Now(), func(r *handoff.Record) error {
-		DelayTimers(r, by)
+	var r handoff.Record
 
-		return nil
-	})
+	at := slices.IndexFunc(fields, func(f wire.Field) bool { return string(f.Name) == timersField })
+	if at >= 0 {
+		if err := wire.Unmarshal(fields[at].Value, &r.Timers, wire.TransferLimits()); err != nil {
+			return nil, fmt.Errorf("decode timers: %w", err)
+		}
+	}
 
-	return sealed.Bytes, err
+	if len(r.Timers) == 0 {
+		return [][]byte{record}, nil
+	}
+
+	DelayTimers(&r, by)
+
+	fields[at].Value, err = wire.AppendState(nil, r.Timers)
+	if err != nil {
+		return nil, fmt.Errorf("encode timers: %w", err)
+	}
+
+	parts = [][]byte{wire.AppendMapHead(nil, len(fields))}
+	for _, f := range fields {
+		parts = append(parts, wire.AppendKey(nil, string(f.Name)), f.Value)
+	}
+
+	return parts, nil
 }
 
 // StateOf returns the state in a self-contained record, converted to this release. It calls functions of the service.

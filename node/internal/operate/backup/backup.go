@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
+	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
@@ -369,7 +370,10 @@ func fetchCost(size int) int64 {
 
 // save fetches the record of a reply and adds it to the backup.
 func (r *run) save(addr segue.Address, reply *operator.BackupReply) error {
-	p := backupfile.Process{Address: addr}
+	var (
+		condition backupfile.Condition
+		parts     [][]byte
+	)
 
 	err := retryFor(r.ctx, r.patience, func(ctx context.Context) (err error) {
 		a := reply
@@ -385,14 +389,15 @@ func (r *run) save(addr segue.Address, reply *operator.BackupReply) error {
 
 		copied := time.Since(r.began)
 
-		p.Condition = a.Saved.Condition
-		p.Record, err = r.fetch(ctx, a.Saved)
-		if err == nil && len(p.Record) > 0 {
-			p.Record, err = r.svc.Images.Backdate(p.Record, copied)
+		condition = a.Saved.Condition
+
+		record, err := r.fetch(ctx, a.Saved)
+		if err == nil && a.Outbox {
+			record, err = r.svc.Images.EditOutbox(record, r.undelivered)
 		}
 
-		if err == nil && a.Outbox {
-			p.Record, err = r.svc.Images.EditOutbox(p.Record, r.undelivered)
+		if err == nil && len(record) > 0 {
+			parts, err = image.Backdate(record, copied)
 		}
 
 		return err
@@ -406,7 +411,7 @@ func (r *run) save(addr segue.Address, reply *operator.BackupReply) error {
 		r.job.Copied.Add(1)
 	}
 
-	return r.add(p)
+	return r.add(addr, condition, parts...)
 }
 
 func (r *run) fetch(ctx context.Context, saved operator.Saved) ([]byte, error) {
@@ -419,15 +424,15 @@ func (r *run) fetch(ctx context.Context, saved operator.Saved) ([]byte, error) {
 }
 
 // add writes a process, if it has a record. An error ends the backup.
-func (r *run) add(p backupfile.Process) error {
-	if len(p.Record) == 0 {
+func (r *run) add(addr segue.Address, c backupfile.Condition, record ...[]byte) error {
+	if len(record) == 0 {
 		return nil
 	}
 
 	r.writing <- struct{}{}
 	defer func() { <-r.writing }()
 
-	err := r.job.onDisk(func() error { return r.out.Add(p) })
+	err := r.job.onDisk(func() error { return r.out.AddParts(addr, c, record...) })
 	if err != nil {
 		r.fail(err)
 	}

@@ -122,5 +122,5 @@ func (r *run) skip(addr segue.Address, why error) error {
 		return err
 	}
 
-	return r.add(backupfile.Process{Address: addr, Condition: backupfile.Poisoned, Record: sealed.Bytes})
+	return r.add(addr, backupfile.Poisoned, sealed.Bytes)
 }
