@@ -52,6 +52,23 @@ func (c *Cluster) lapses(ctx context.Context) bool {
 	return c.Lapsing()
 }
 
+// explainLapse reports this node's profile without a renewal, and returns how long that took. A new leader that did not know
+// why its voters are silent would consider itself partitioned, and pass the leadership back to them.
+func (c *Cluster) explainLapse(ctx context.Context, limit time.Duration) time.Duration {
+	began := time.Now()
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	if leader, known := c.grantor(); known {
+		if err := c.reportProfile(ctx, leader); err != nil {
+			c.cfg.Logger.DebugContext(ctx, "failed to report the profile", "err", err)
+		}
+	}
+
+	return time.Since(began)
+}
+
 // mustYield reports whether a mirror should take over a shard of this node: the node is sick, or its log has stalled before the
 // entry that made it the owner.
 func (c *Cluster) mustYield() bool {

@@ -48,7 +48,10 @@ func (c *Cluster) holdLease(ctx context.Context) {
 		changed := c.raft.LeaderChanged()
 
 		wait := c.holder.Interval()
-		if !c.lapses(ctx) && (!c.renew(ctx) || !c.Leased()) {
+
+		if c.lapses(ctx) {
+			wait -= c.explainLapse(ctx, wait)
+		} else if !c.renew(ctx) || !c.Leased() {
 			wait = retry.Next() // retry soon: a new leader gives shards only to nodes that have renewed with it
 		}
 

@@ -43,7 +43,9 @@ type profiles struct {
 	repeatAt time.Time      // when to resend the profile after a failed report, or zero; owned by the same goroutine
 	unproven atomic.Bool    // see [Cluster.ReportedUnproven]
 	sick     atomic.Bool    // the latest profile has Sick set
-	reading  sync.Mutex     // serializes the calls of [Config].Profile
+
+	reading sync.Mutex // serializes the calls of [Config].Profile, and guards the field below
+	latest  ownership.Profile
 
 	mu       sync.Mutex // guards the field below
 	reported map[segue.NodeID]profileBody
@@ -89,15 +91,18 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 	return nil
 }
 
-// readProfile returns this node's current profile, and records whether it is sick.
+// readProfile returns this node's current profile, and records whether it is sick. During a lapse it returns the profile that
+// caused it: a node without a lease writes nothing, so a failing store would seem to have recovered.
 func (c *Cluster) readProfile() ownership.Profile {
 	c.profiles.reading.Lock()
 	defer c.profiles.reading.Unlock()
 
-	p := c.cfg.Profile()
-	c.profiles.sick.Store(p.Sick != "")
+	if !c.Lapsing() {
+		c.profiles.latest = c.cfg.Profile()
+		c.profiles.sick.Store(c.profiles.latest.Sick != "")
+	}
 
-	return p
+	return c.profiles.latest
 }
 
 // ReportedUnproven reports whether the leader may consider this node's release unchecked or

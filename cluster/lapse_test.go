@@ -1,0 +1,64 @@
+package cluster_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// sickWhile returns cfg for a node that is sick while a flag is set.
+func sickWhile(cfg cluster.Config, sick *atomic.Bool) cluster.Config {
+	cfg.Profile = func() (p ownership.Profile) {
+		if sick.Load() {
+			p.Sick = "its store fails"
+		}
+
+		return p
+	}
+
+	return cfg
+}
+
+func TestLapsingNodeTellsANewLeaderThatItIsSick(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		var sick [3]atomic.Bool
+
+		cfg := cluster.Config{Keys: keys(t), Voters: 3, Shards: 1, FenceAfter: 30 * lease}
+		cfg.Mirrored = func() []segue.ShardID { return []segue.ShardID{0} }
+		nodes := simulated(t).voters(t, sickWhile(cfg, &sick[0]), sickWhile(cfg, &sick[1]), sickWhile(cfg, &sick[2]))
+		leader := nodes[0]
+		owner, mirror := nodes[1], nodes[2]
+
+		move := func(session segue.SessionID, from, to *running, pair bool) {
+			leader.propose(t, ownership.Open{
+				Session: session, From: from.ID(), FromInc: from.Inc(), To: to.ID(), ToInc: to.Inc(), Pair: pair,
+				Shards: []ownership.ShardEpoch{{Epoch: leader.shards()[0].Epoch}},
+			})
+			leader.propose(t, ownership.Commit{Session: session, Shards: []ownership.Tally{{}}})
+		}
+
+		poll(t, "the shard has an owner", func() bool { return leader.shards()[0].Owner == leader.ID() })
+		leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
+		move(1, leader, owner, false)
+		leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
+		move(2, owner, mirror, true)
+
+		sick[1].Store(true)
+		poll(t, "the owner lets its lease lapse", owner.Lapsing)
+		sick[1].Store(false) // without a lease, a node may not notice its fault
+
+		sick[0].Store(true)
+		poll(t, "the healthy node leads", func() bool { return mirror.Status().Leader == mirror.ID() })
+		poll(t, "the new leader knows that the owner is sick", func() bool { return at(mirror, owner.ID()).Profile.Sick != "" })
+
+		if !owner.Lapsing() {
+			t.Error("the owner has ended its lapse")
+		}
+	})
+}
