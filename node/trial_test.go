@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -136,6 +137,34 @@ func TestFailuresThatRecurOnTheNextReleaseAreSettledAsWithoutATrial(t *testing.T
 			}, node.Snapshots()) // in a poisoned process, the further messages would wait for its repair
 		})
 	}
+}
+
+func TestFailuresOfAQuarantinedProcessAreSettledWhenTheTrialEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMailTrial(t, false, retryEvery(time.Second, 1))
+		strict := schema.MustDefine[mailLog]("mailer", 1, schema.Validate(func(log mailLog) error {
+			if log.Attempts > len(log.Sent) {
+				return errors.New("a mail has failed")
+			}
+
+			return nil
+		}))
+		m.Start(node.Config{Release: "1.0.2", Kinds: []node.Kind{node.NewKind(strict, node.On("mail", m.good.send))}})
+		m.order("mailer/a", mailOrder{Timer: "x"})
+		m.Advance(time.Second)
+		wantDeadMail(t, m.Node(0), 0, "")
+
+		allowed := 1
+		r := m.follow(m.Node(0), admin.StartRequest{To: "1.0.2", Supersede: true, BakeMS: 10_000, MaxQuarantined: &allowed})
+
+		if r.Phase != admin.Completed || r.Ledger.Quarantined != 1 {
+			t.Fatalf("the rollout is %+v, want it completed with one process quarantined", r)
+		}
+
+		m.Advance(time.Second)
+		wantDeadMail(t, m.Node(0), 1, "attempt 1 failed")
+	})
 }
 
 type mailRefund struct{ Declines, Sends, Arms bool }

@@ -16,11 +16,17 @@ func (h *Host) Withhold(cause kind.Cause, w *kind.Withholding) {
 
 // resume arms the timers of all processes. With held, it also has those decoded that the node has only held.
 func (h *Host) resume(held bool) {
-	for shard := range h.procs {
-		h.driver.Inspect(segue.ShardID(shard), func(r *handoff.Replica) {
-			for p := range h.procs[shard].Values() {
-				if !r.Runs(p.Addr) {
-					continue
+	for i := range h.procs {
+		var entries []*Entry
+
+		shard := segue.ShardID(i)
+		h.driver.Inspect(shard, func(*handoff.Replica) { entries = h.Entries(shard) })
+
+		for _, e := range entries {
+			h.driver.InspectAt(shard, e.Addr, func(r *handoff.Replica) { // a quarantined process has a replica of its own
+				p, _ := h.procs[shard].Get(e.Addr)
+				if p == nil || !r.Runs(p.Addr) {
+					return
 				}
 
 				h.armAll(p)
@@ -29,8 +35,8 @@ func (h *Host) resume(held bool) {
 				if held {
 					h.schedule(p, nil, arrivalTimer, h.now())
 				}
-			}
-		})
+			})
+		}
 	}
 }
 
