@@ -11,10 +11,10 @@ import (
 )
 
 // sickWhile returns cfg for a node that is sick while a flag is set.
-func sickWhile(cfg cluster.Config, sick *atomic.Bool) cluster.Config {
+func sickWhile(cfg cluster.Config, sick *atomic.Bool, reason string) cluster.Config {
 	cfg.Profile = func() (p ownership.Profile) {
 		if sick.Load() {
-			p.Sick = "its store fails"
+			p.Sick = reason
 		}
 
 		return p
@@ -27,11 +27,13 @@ func TestLapsingNodeTellsANewLeaderThatItIsSick(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
+		const reason = "its store fails"
+
 		var sick [3]atomic.Bool
 
 		cfg := cluster.Config{Keys: keys(t), Voters: 3, Shards: 1, FenceAfter: 30 * lease}
 		cfg.Mirrored = func() []segue.ShardID { return []segue.ShardID{0} }
-		nodes := simulated(t).voters(t, sickWhile(cfg, &sick[0]), sickWhile(cfg, &sick[1]), sickWhile(cfg, &sick[2]))
+		nodes := simulated(t).voters(t, sickWhile(cfg, &sick[0], reason), sickWhile(cfg, &sick[1], reason), sickWhile(cfg, &sick[2], reason))
 		leader := nodes[0]
 		owner, mirror := nodes[1], nodes[2]
 

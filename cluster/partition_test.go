@@ -81,16 +81,7 @@ func TestLeaderThatCannotConnectStepsDownOnlyForANodeThatCan(t *testing.T) {
 				}
 
 				healthy := cluster.Config{Keys: keys(t), Voters: 3, Profile: func() (p ownership.Profile) { return p }}
-				first := healthy
-				first.Profile = func() (p ownership.Profile) {
-					if sick.Load() {
-						p.Sick = "its disk is full"
-					}
-
-					return p
-				}
-
-				nodes := bed.voters(t, first, healthy, healthy)
+				nodes := bed.voters(t, sickWhile(healthy, &sick, "its disk is full"), healthy, healthy)
 				leader, term := nodes[0], nodes[0].Status().Term
 
 				bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond })
@@ -166,16 +157,7 @@ func TestSickLeaderThatLostItsQuorumDoesNotKeepLeading(t *testing.T) {
 		}
 
 		healthy := cluster.Config{Keys: keys(t), Voters: 3, Profile: func() (p ownership.Profile) { return p }}
-		first := healthy
-		first.Profile = func() (p ownership.Profile) {
-			if sick.Load() {
-				p.Sick = "its links lose packets"
-			}
-
-			return p
-		}
-
-		nodes := bed.voters(t, first, healthy, healthy)
+		nodes := bed.voters(t, sickWhile(healthy, &sick, "its links lose packets"), healthy, healthy)
 		leader, term := nodes[0], nodes[0].Status().Term
 		closeOthers := func(closed bool) {
 			for _, n := range nodes[1:] {
