@@ -105,6 +105,8 @@ func (b *bench) run(ctx context.Context) error {
 		return b.durable(ctx)
 	case Mirror:
 		return b.mirror(ctx)
+	case Deploy:
+		return b.wholeDeploys(ctx)
 	case Capacity:
 		return b.durableCapacity(ctx)
 	}

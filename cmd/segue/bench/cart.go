@@ -152,6 +152,31 @@ func cartKind(release string, timers bool, options []node.KindOption) node.Kind 
 		})
 }
 
+// gatedCartKind returns version 2 of the cart kind with the behavior of version 1.
+func gatedCartKind() node.Kind {
+	summary := func(c *cartV2) receipt {
+		r := c.receipt()
+		r.Currency = strings.TrimPrefix(r.Currency, cartCurrency)
+
+		return r
+	}
+
+	create := func(_ *node.Turn, c *cartV2, m fill) error {
+		old := newCart(m.Number, int(m.Size))
+		*c = cartV2{Created: old.Created, Owner: old.Customer, Attributes: old.Attributes}
+
+		for _, l := range old.Lines {
+			price := money{Cents: l.Price, Currency: cartCurrency}
+			c.Lines = append(c.Lines, cartLineV2{SKU: l.SKU, Title: l.Title, Quantity: l.Quantity, Price: price, Tags: l.Tags})
+		}
+
+		return nil
+	}
+
+	return cartHandlers(schema.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)), nil,
+		summary, func(c *cartV2) *int64 { return &c.Sum }, create)
+}
+
 // cartHandlers gives both versions the same messages.
 func cartHandlers[S any](
 	state *schema.Kind[S], options []node.KindOption, summary func(*S) receipt,

@@ -22,6 +22,7 @@ const (
 	Durable    Verb = "durable"
 	Capacity   Verb = "capacity"
 	Mirror     Verb = "mirror"
+	Deploy     Verb = "deploy"
 )
 
 // Defaults of [Config].
@@ -100,6 +101,8 @@ type Config struct {
 	// Program is the path of the executable for child processes. It must call [RunNode] when its arguments begin
 	// with "bench node". Every benchmark but [Idle] needs it.
 	Program string
+	// Baseline is the path of a segue executable of another version, whose nodes [Deploy] measures too; "" for none.
+	Baseline string
 	// Note receives progress messages. Optional.
 	Note func(line string)
 }
@@ -182,7 +185,7 @@ func (c Config) Validate() error {
 	}
 
 	switch c.Verb {
-	case Calls, Handoff, Idle, Capacity:
+	case Calls, Handoff, Idle, Capacity, Deploy:
 	case Durable, Mirror:
 		if slices.Contains(c.Peers, Erlang) {
 			errs = append(errs, fmt.Errorf("%s writes can be compared only with redis", c.Verb))

@@ -30,6 +30,18 @@ type Goal struct {
 // comparison. To add a row, report its figure in a measurement and list it here.
 func goals() []Goal {
 	return []Goal{
+		{Figure: "deploy.rollout.wall", What: "Whole deploy with a rollout"},
+		{Figure: "deploy.rollout.checks.wall", What: "Its rehearsal and backup"},
+		{Figure: "deploy.rollout.move.wall", What: "Its move"},
+		{Figure: "deploy.rollout.stop.wall", What: "Its stop of the old nodes"},
+		{Figure: "deploy.sigterm.wall", What: "Whole deploy by SIGTERM"},
+		{Figure: "deploy.rollout.wall.to_baseline", What: "Whole deploy with a rollout: time, of the baseline's"},
+		{Figure: "deploy.rollout.move.wall.to_baseline", What: "Its move: time, of the baseline's"},
+		{Figure: "deploy.rollout.move.client.p99.to_baseline", What: "Its move: p99 latency, of the baseline's"},
+		{Figure: "deploy.rollout.cpu.to_baseline", What: "Its CPU time, of the baseline's"},
+		{Figure: "deploy.rollout.memory.to_baseline", What: "Its resident memory, of the baseline's"},
+		{Figure: "deploy.sigterm.wall.to_baseline", What: "Whole deploy by SIGTERM: time, of the baseline's"},
+		{Figure: "deploy.sigterm.client.p99.to_baseline", What: "Its p99 latency, of the baseline's"},
 		{Figure: "handoff.transformed.wall.to_erlang", What: "Unpaced move with conversion: time, of Erlang's", AtMost: 0.8},
 		{Figure: "handoff.transformed.with_first_calls.to_erlang", What: "That move and one read of every cart: time, of Erlang's"},
 		{Figure: "handoff.peace.wall.to_redis", What: "Unpaced move without conversion: time, of Redis MIGRATE's", AtMost: 0.8},

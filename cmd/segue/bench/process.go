@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/metrics"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,6 +106,7 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 
 	ctx, stop := node.Signals(ctx)
 	defer stop()
+	defer pprof.StopCPUProfile() // completes a profile of the drain
 
 	return n.Run(ctx)
 }

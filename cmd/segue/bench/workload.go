@@ -22,6 +22,7 @@ const (
 	timerCarts    workload = "timer"  // each has a pending timer
 	mapCarts      workload = "map"    // they are entries of a seguemap, with a TTL
 	mirroredCarts workload = "mirror" // the kinds "cart" and "record" are mirrored
+	gatedCarts    workload = "gated"  // both releases answer alike, so that the gates of a rollout pass
 )
 
 // distant is the delay of timers and the TTL of entries: none expires during a measurement.
@@ -39,6 +40,8 @@ func (w workload) kinds(release string) []node.Kind {
 	switch {
 	case w == mapCarts && release == convertingRelease:
 		cart = seguemap.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)).Kind()
+	case w == gatedCarts && release == convertingRelease:
+		cart = gatedCartKind()
 	case w == mapCarts:
 		cart = cartMap().Kind()
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // errorLines is how many lines of a log an error quotes.
@@ -71,6 +72,13 @@ func (p *Process) Wait(ctx context.Context, want int) error {
 	}
 
 	return nil
+}
+
+// CPUTime waits for the process to exit, and returns the CPU time that it has used.
+func (p *Process) CPUTime() time.Duration {
+	<-p.exited
+
+	return p.state.UserTime() + p.state.SystemTime()
 }
 
 func (p *Process) exitError() error {

@@ -20,7 +20,7 @@ import (
 func newBench(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Benchmark calls, handoffs, durability, mirrors, membership and idle cost",
+		Short: "Benchmark deploys, calls, handoffs, durability, mirrors, membership and idle cost",
 		Long: "Benchmark Segue on this machine. Each run also measures the machine: loopback TCP and TLS, msgpack,\n" +
 			"fsync and timer delay.\n\n" +
 			"Open-loop latencies count from the time a call was scheduled. A failed call or an unmoved process\n" +
@@ -38,7 +38,7 @@ func newBench(a *app) *cobra.Command {
 	membership := a.newBenchVerb(bench.Membership, "Measure cluster formation, joins and leader failover")
 	idle := a.newBenchVerb(bench.Idle, "Measure the memory of idle processes and the CPU use of an idle cluster")
 
-	cmd.AddCommand(newBenchDurable(a), newBenchCapacity(a), newBenchMirror(a))
+	cmd.AddCommand(newBenchDurable(a), newBenchCapacity(a), newBenchMirror(a), newBenchDeploy(a))
 	cmd.AddCommand(calls.callers().load().redis().cmd, handoff.states().remote().load().peers().parts(a).cmd, membership.nodes().cmd,
 		idle.states().nodes().rest().cmd, newBenchPart(a, "node", bench.RunNode), newBenchPart(a, "floor", bench.RunFloor))
 

@@ -1,0 +1,235 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
+)
+
+const (
+	productionNodes = 3
+	// The nodes have settled once they use less than quietShare of a CPU for quietInterval.
+	quietInterval = 2 * time.Second
+	quietShare    = 0.1
+)
+
+// The ways to deploy, as they appear in the names of figures.
+const (
+	withRollout = "rollout" // the new nodes turn ready after an automatic rollout
+	withSignal  = "sigterm" // they turn ready at once, and the old nodes move the state when they stop
+)
+
+// A production is a cluster with the settings of the production guide, and one deploy on it.
+type production struct {
+	*group
+
+	name, way  string // name is the prefix of the figures
+	dir        string
+	old, fresh []*process
+	customer   *customer
+	admin      *admin.Client // connected to a node that stays
+}
+
+// wholeDeploys measures each way to deploy, with this program and with [Config.Baseline].
+func (b *bench) wholeDeploys(ctx context.Context) error {
+	for _, way := range []string{withRollout, withSignal} {
+		if err := b.wholeDeploy(ctx, "deploy."+way, way, b.Program); err != nil {
+			return fmt.Errorf("deploy by %s: %w", way, err)
+		}
+
+		if b.Baseline == "" {
+			continue
+		}
+
+		if err := b.wholeDeploy(ctx, "baseline."+way, way, b.Baseline); err != nil {
+			return fmt.Errorf("deploy by %s with %s: %w", way, b.Baseline, err)
+		}
+
+		for _, figure := range []string{
+			"wall", "cpu", "client.p99", "memory", "import.memory", "checks.wall", "checks.client.p99",
+			"move.wall", "move.client.p99", "stop.wall", "stop.client.p99",
+		} {
+			name := way + "." + figure
+			b.addRatio("deploy."+name+".to_baseline", "deploy."+name, "baseline."+name, "carts, relative to the baseline in the same run")
+		}
+	}
+
+	return nil
+}
+
+func (b *bench) wholeDeploy(ctx context.Context, name, way, program string) error {
+	b.note("  deploying %d carts: %s", b.Processes, name)
+
+	return b.withDataDir(func(dir string) error {
+		return b.inGroup(ctx, func(ctx context.Context, g *group) error {
+			g.program, g.workload = program, gatedCarts
+			p := &production{group: g, name: name, way: way, dir: dir}
+
+			defer p.close()
+
+			if err := b.populate(ctx, p); err != nil {
+				return err
+			}
+			defer p.customer.http.CloseIdleConnections()
+
+			if err := b.timeDeploy(ctx, p); err != nil {
+				return err
+			}
+
+			return p.customer.verify(ctx)
+		})
+	})
+}
+
+// startNodes starts the nodes of a release. Their waits for stages and bake are as short as possible.
+func (p *production) startNodes(ctx context.Context, release string, expect int, flags ...string) ([]*process, error) {
+	list := make([]*process, productionNodes)
+
+	for i := range list {
+		dir, err := os.MkdirTemp(p.dir, "node-")
+		if err != nil {
+			return nil, fmt.Errorf("create a directory: %w", err)
+		}
+
+		list[i], err = p.start(ctx, release, expect, append([]string{
+			"--production", "--durability", "async", "--data-dir", filepath.Join(dir, "data"), "--pack-idle=false",
+			"--auto-rollout=" + strconv.FormatBool(p.way == withRollout), "--rollout-stage-time", "1ms", "--rollout-bake", "1ms",
+		}, flags...)...)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	p.close()
+
+	var err error
+
+	p.admin, err = admin.NewClient(admin.ClientConfig{Addr: list[0].addrs.Admin})
+
+	return list, err
+}
+
+func (p *production) close() {
+	if p.admin != nil {
+		p.admin.Close()
+	}
+}
+
+func (p *production) awaitReady(ctx context.Context, nodes []*process) error {
+	for _, n := range nodes {
+		if err := p.ready(ctx, n); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// populate starts the old nodes and creates the carts.
+func (b *bench) populate(ctx context.Context, p *production) (err error) {
+	p.old, err = p.startNodes(ctx, oldRelease, productionNodes, "--shards", strconv.Itoa(b.Shards))
+	if err == nil {
+		err = p.awaitReady(ctx, p.old)
+	}
+
+	if err != nil {
+		return err
+	}
+
+	p.customer = newCustomer(b.Processes, b.Size, p.old)
+	if err := p.customer.fill(ctx); err != nil {
+		return fmt.Errorf("create carts: %w", err)
+	}
+
+	if err := p.settle(ctx, p.old); err != nil {
+		return err
+	}
+
+	return b.addResident(ctx, p.name+".import.memory", p.old, "carts, as the peak resident memory of the nodes that created them")
+}
+
+// settle waits until all carts are mirrored, and the nodes have done the work that they deferred.
+func (p *production) settle(ctx context.Context, nodes []*process) error {
+	return fleet.Poller{Timeout: moveTimeout, Interval: watchEvery}.Until(ctx, "the nodes have settled", func(ctx context.Context) error {
+		before, err := cpuOf(ctx, nodes, "")
+		if err == nil {
+			err = wait(ctx, quietInterval)
+		}
+
+		if err != nil {
+			return err
+		}
+
+		after, err := cpuOf(ctx, nodes, "")
+		if err != nil {
+			return err
+		}
+
+		if share := (after - before).Seconds() / quietInterval.Seconds(); share > quietShare {
+			return fmt.Errorf("they use %.2f CPUs", share)
+		}
+
+		return allMirrored(ctx, p.admin, carts, p.customer.carts)
+	})
+}
+
+func (b *bench) addResident(ctx context.Context, name string, nodes []*process, of string) error {
+	var sum uint64
+
+	for _, n := range nodes {
+		usage, err := n.resourceUsage(ctx, "")
+		if err != nil {
+			return err
+		}
+
+		sum += usage.Peak
+	}
+
+	b.report.add(name, bytesEach, float64(sum)/float64(b.Processes), uint64(b.Processes), of)
+
+	return nil
+}
+
+// timeDeploy starts the new nodes, stops the old ones once those are ready, and reports the cost.
+func (b *bench) timeDeploy(ctx context.Context, p *production) error {
+	before, err := cpuOf(ctx, p.old, "")
+	if err != nil {
+		return err
+	}
+
+	t := &timeline{bench: b, production: p}
+
+	_, err = underClient(ctx, func(int) error { return t.write(ctx) }, func() error { return t.run(ctx) })
+	if err == nil {
+		err = p.settle(ctx, p.fresh)
+	}
+
+	if err == nil {
+		err = t.enter(ctx, "")
+	}
+
+	if err != nil {
+		return err
+	}
+
+	cpu, err := cpuOf(ctx, p.fresh, "")
+	if err != nil {
+		return err
+	}
+
+	for n := range slices.Values(p.old) {
+		cpu += n.CPUTime()
+	}
+
+	t.report()
+	b.report.add(p.name+".cpu", seconds, (cpu - before).Seconds(), uint64(b.Processes), "carts, on all nodes, until they have settled")
+
+	return b.addResident(ctx, p.name+".memory", p.fresh, "carts, as the peak resident memory of the new nodes")
+}
