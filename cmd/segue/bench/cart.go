@@ -132,11 +132,20 @@ func cartStep() schema.Part {
 		schema.Each("lines", schema.Convert("price", toMoney, toCents)))
 }
 
-// cartKind returns the cart kind as the given release defines it. If timers is true, each new cart sets a timer.
-func cartKind(release string, timers bool, options []node.KindOption) node.Kind {
+// cartKind returns the cart kind as the given release defines it for a workload.
+func cartKind(release string, w workload, options []node.KindOption) node.Kind {
 	if release == convertingRelease {
+		summary := func(c *cartV2) receipt {
+			r := c.receipt()
+			if w == gatedCarts && r.Currency == cartCurrency {
+				r.Currency = "" // as in version 1
+			}
+
+			return r
+		}
+
 		return cartHandlers(schema.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)), options,
-			(*cartV2).receipt, func(c *cartV2) *int64 { return &c.Sum }, func(*node.Turn, *cartV2, fill) error {
+			summary, func(c *cartV2) *int64 { return &c.Sum }, func(*node.Turn, *cartV2, fill) error {
 				return fmt.Errorf("release %s cannot fill a cart: fill it before the rollout", release)
 			})
 	}
@@ -144,37 +153,12 @@ func cartKind(release string, timers bool, options []node.KindOption) node.Kind 
 	return cartHandlers(schema.MustDefine[cartV1](carts, 1), options,
 		(*cartV1).receipt, func(c *cartV1) *int64 { return &c.Sum }, func(t *node.Turn, c *cartV1, m fill) error {
 			*c = newCart(m.Number, int(m.Size))
-			if timers {
+			if w == timerCarts {
 				return t.After("reminder", distant, add{})
 			}
 
 			return nil
 		})
-}
-
-// gatedCartKind returns version 2 of the cart kind with the behavior of version 1.
-func gatedCartKind() node.Kind {
-	summary := func(c *cartV2) receipt {
-		r := c.receipt()
-		r.Currency = strings.TrimPrefix(r.Currency, cartCurrency)
-
-		return r
-	}
-
-	create := func(_ *node.Turn, c *cartV2, m fill) error {
-		old := newCart(m.Number, int(m.Size))
-		*c = cartV2{Created: old.Created, Owner: old.Customer, Attributes: old.Attributes}
-
-		for _, l := range old.Lines {
-			price := money{Cents: l.Price, Currency: cartCurrency}
-			c.Lines = append(c.Lines, cartLineV2{SKU: l.SKU, Title: l.Title, Quantity: l.Quantity, Price: price, Tags: l.Tags})
-		}
-
-		return nil
-	}
-
-	return cartHandlers(schema.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)), nil,
-		summary, func(c *cartV2) *int64 { return &c.Sum }, create)
 }
 
 // cartHandlers gives both versions the same messages.

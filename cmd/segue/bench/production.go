@@ -17,13 +17,13 @@ const (
 	productionNodes = 3
 	// The nodes have settled once they use less than quietShare of a CPU for quietInterval.
 	quietInterval = 2 * time.Second
-	quietShare    = 0.1
+	quietShare    = 0.2
 )
 
 // The ways to deploy, as they appear in the names of figures.
 const (
 	withRollout = "rollout" // the new nodes turn ready after an automatic rollout
-	withSignal  = "sigterm" // they turn ready at once, and the old nodes move the state when they stop
+	withSignal  = "sigterm" // they turn ready without any check, and the old nodes move the state when they stop
 )
 
 // A production is a cluster with the settings of the production guide, and one deploy on it.
@@ -92,6 +92,10 @@ func (b *bench) wholeDeploy(ctx context.Context, name, way, program string) erro
 func (p *production) startNodes(ctx context.Context, release string, expect int, flags ...string) ([]*process, error) {
 	list := make([]*process, productionNodes)
 
+	if p.way == withSignal {
+		flags = append(flags, "--auto-rollout=false", "--rollout-gates", "none")
+	}
+
 	for i := range list {
 		dir, err := os.MkdirTemp(p.dir, "node-")
 		if err != nil {
@@ -100,7 +104,7 @@ func (p *production) startNodes(ctx context.Context, release string, expect int,
 
 		list[i], err = p.start(ctx, release, expect, append([]string{
 			"--production", "--durability", "async", "--data-dir", filepath.Join(dir, "data"), "--pack-idle=false",
-			"--auto-rollout=" + strconv.FormatBool(p.way == withRollout), "--rollout-stage-time", "1ms", "--rollout-bake", "1ms",
+			"--rollout-stage-time", "1ms", "--rollout-bake", "1ms",
 		}, flags...)...)
 		if err != nil {
 			return nil, err

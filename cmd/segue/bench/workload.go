@@ -35,13 +35,11 @@ func (w workload) kinds(release string) []node.Kind {
 		options = append(options, node.Mirrors(1))
 	}
 
-	cart := cartKind(release, w == timerCarts, options)
+	cart := cartKind(release, w, options)
 
 	switch {
 	case w == mapCarts && release == convertingRelease:
 		cart = seguemap.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)).Kind()
-	case w == gatedCarts && release == convertingRelease:
-		cart = gatedCartKind()
 	case w == mapCarts:
 		cart = cartMap().Kind()
 	}
