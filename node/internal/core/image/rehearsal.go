@@ -27,6 +27,8 @@ func Isolate(f func() error) error {
 			}
 		}()
 
+		GrowStack()
+
 		err = f()
 	})
 	wg.Wait()

@@ -193,6 +193,8 @@ func (x *replayRun) isolated(ctx context.Context) {
 		x.done <- o
 	}()
 
+	image.GrowStack()
+
 	calls := x.runner.calls.Load()
 
 	o = x.run(ctx)
