@@ -153,6 +153,14 @@ func newBackups(b Below) *backup.Service {
 	b.Storage.Retainer.Compare = backups.Compare
 	h.Observe(host.Observer{Staged: backups.Staged.Note})
 
+	b.Release.Preflight.OpenFeed = func(ctx context.Context) preflight.Feed {
+		if feed := backups.OpenFeed(ctx); feed != nil {
+			return feed
+		}
+
+		return nil
+	}
+
 	backup.OpBackup.HandleFrom(c.Mux, backups.Serve)
 
 	return backups

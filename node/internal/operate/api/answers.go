@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/release/answers"
+	"github.com/segue-cluster/segue/node/internal/release/preflight"
 )
 
 // answersWait is how long a request waits for the gate "answers", which compares the behavior of two releases,
@@ -23,10 +24,10 @@ const answersWait = 4 * time.Second
 // RehearseRollout implements [autorollout.Backend].
 func (b *Backend) RehearseRollout(ctx context.Context, req rollout.Request, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
 	if slices.Contains(req.Gates, admin.GateAnswers) {
-		return b.Answers.Await(ctx, req.To, progress)
+		return b.Answers.Await(ctx, req.To, b.withBackup, progress)
 	}
 
-	return b.Preflight.RehearseConversion(ctx, req.To, progress)
+	return b.withBackup(ctx, req.To, func() (admin.Rehearsal, error) { return b.Preflight.RehearseConversion(ctx, req.To, progress) })
 }
 
 // passAnswers evaluates the gate "answers" for the rollout that gets the given revision, and
@@ -35,7 +36,7 @@ func (b *Backend) passAnswers(ctx context.Context, req *rollout.Request, revisio
 	waiting, cancel := context.WithTimeout(ctx, answersWait)
 	defer cancel()
 
-	r, err := b.Answers.Await(waiting, req.To, func(admin.Rehearsal) {})
+	r, err := b.Answers.Await(waiting, req.To, b.withBackup, func(admin.Rehearsal) {})
 	if err != nil {
 		return "", err
 	}
@@ -110,7 +111,7 @@ func showAnswers(r *admin.Rollout, t *ownership.Table, ro *ownership.Rollout) {
 func (b *Backend) CheckAnswers(ctx context.Context, release string, progress func(admin.Rehearsal)) (passed bool, err error) {
 	next := b.nextRevision()
 
-	r, err := b.Answers.Await(ctx, release, progress)
+	r, err := b.Answers.Await(ctx, release, preflight.Alone, progress)
 	if err != nil || r.Answers.Verdict != admin.AnswersFail {
 		return err == nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node/internal/core/job"
 )
 
@@ -28,6 +29,22 @@ func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to 
 
 		return failure, nil
 	})
+}
+
+// withBackup is the [preflight.Wrapper] that lets one pass over the processes serve the rehearsal and the backup before a rollout.
+// A before_move hook runs between those two, and the backup must have what the hook writes.
+func (b *Backend) withBackup(ctx context.Context, to string, rehearse func() (admin.Rehearsal, error)) (r admin.Rehearsal, err error) {
+	if b.Hooks.MayRunBeforeMove(ctx, to) {
+		return rehearse()
+	}
+
+	b.Archive.DuringRehearsal(ctx, b.nextRevision(), to, func() bool {
+		r, err = rehearse()
+
+		return err == nil && r.Result == admin.RehearsalPassed && (r.Answers == nil || r.Answers.Verdict != admin.AnswersFail)
+	})
+
+	return r, err
 }
 
 func backupKey(revision segue.Revision, to string) string { return fmt.Sprint(revision, " ", to) }

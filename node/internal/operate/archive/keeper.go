@@ -66,7 +66,8 @@ type Keeper struct {
 	latest    atomic.Pointer[survey]
 	partsRead atomic.Uint64
 	tasks     tasks
-	scheduled atomic.Pointer[context.CancelCauseFunc] // ends the scheduled backup that this node is taking
+	yielding  atomic.Pointer[context.CancelCauseFunc] // ends the scheduled or early backup that this node is taking
+	early     atomic.Pointer[early]                   // the backup that has accompanied this node's latest successful rehearsal
 }
 
 // New returns a keeper that answers no request until it runs.

@@ -38,14 +38,13 @@ var (
 // BeforeRollout has a node of a release take a backup before the rollout to that release, unless their backups are off. It returns why
 // that failed, or "". It calls progress with the number of processes so far.
 func (k *Keeper) BeforeRollout(ctx context.Context, revision segue.Revision, to string, progress func(uint64)) (failure string) {
-	last := notes.Backups.Current(k.Cluster).Value
-	if last.Rollout == revision && last.To == to && k.Lifecycle.Time().Sub(time.UnixMilli(last.At)) < outcomeLasts {
-		return last.Failure
+	if failure, known := k.outcome(revision, to); known {
+		return failure
 	}
 
-	o := &Order{
-		Key:      fmt.Sprint("rollout ", revision, " ", to),
-		Occasion: backupfile.Occasion{Reason: string(admin.BeforeRollout), Rollout: revision, To: to},
+	o := &Order{Key: fmt.Sprint("rollout ", revision, " ", to), Occasion: rolloutOccasion(revision, to)}
+	if k.completeEarly(ctx, o.Occasion, progress) {
+		return ""
 	}
 
 	_, err := k.take(ctx, o, progress, func(s *survey) []*holder { return s.takers(func(h *holder) bool { return h.Release == to }) })
@@ -54,6 +53,13 @@ func (k *Keeper) BeforeRollout(ctx context.Context, revision segue.Revision, to 
 	}
 
 	return err.Error()
+}
+
+// outcome returns the recent outcome of the backup before a rollout.
+func (k *Keeper) outcome(revision segue.Revision, to string) (failure string, known bool) {
+	last := notes.Backups.Current(k.Cluster).Value
+
+	return last.Failure, last.Rollout == revision && last.To == to && k.Lifecycle.Time().Sub(time.UnixMilli(last.At)) < outcomeLasts
 }
 
 // BeforeRestore takes a backup of the processes that a restore may replace, and returns its ID.
@@ -107,8 +113,8 @@ func (k *Keeper) try(
 	s := k.survey(ctx)
 
 	if candidates := takers(s); len(candidates) > 0 {
-		for _, h := range s.where(func(h *holder) bool { return h.Scheduled && o.Occasion.Reason != string(admin.Scheduled) }) {
-			_, _ = k.ask(ctx, h.Node, &Request{Yield: true}) // otherwise the order waits for that backup
+		if o.Occasion.Reason != string(admin.Scheduled) {
+			k.preempt(ctx, s)
 		}
 
 		first := candidates[max(slices.IndexFunc(candidates, func(h *holder) bool { return h.Node != failed }), 0)]
@@ -121,6 +127,13 @@ func (k *Keeper) try(
 	}
 
 	return Progress{}, taker
+}
+
+// preempt ends the backups that give way to others.
+func (k *Keeper) preempt(ctx context.Context, s *survey) {
+	for _, h := range s.where(func(h *holder) bool { return h.Scheduled }) {
+		_, _ = k.ask(ctx, h.Node, &Request{Yield: true}) // otherwise the next order waits for that backup
+	}
 }
 
 // await repeats an order until it has an outcome.

@@ -32,7 +32,7 @@ type (
 		Read   *Read  `msgpack:"r,omitempty"`
 		Verify string `msgpack:"v,omitempty"` // the ID of a backup that the node deletes if it is damaged
 		Take   *Order `msgpack:"t,omitempty"`
-		Yield  bool   `msgpack:"y,omitempty"` // give up any scheduled backup
+		Yield  bool   `msgpack:"y,omitempty"` // give up any scheduled or early backup
 	}
 	// A Read asks for a part of a backup.
 	Read struct {
@@ -65,7 +65,7 @@ func (k *Keeper) Serve(ctx context.Context, q *Request) (a *Response, err error)
 	case q.Take != nil:
 		a.Progress, err = k.serveTake(ctx, q.Take)
 	case q.Yield:
-		if cancel := k.scheduled.Load(); cancel != nil {
+		if cancel := k.yielding.Load(); cancel != nil {
 			(*cancel)(errYielded)
 		}
 	case q.Read != nil:
@@ -76,7 +76,7 @@ func (k *Keeper) Serve(ctx context.Context, q *Request) (a *Response, err error)
 		}
 	default:
 		a.Holdings = Holdings{Keeps: k.Keep > 0, Every: k.Every, Keep: k.Keep, MaxAge: k.MaxAge, Pinned: k.dir.pins()}
-		a.Holdings.Scheduled = k.scheduled.Load() != nil
+		a.Holdings.Scheduled = k.yielding.Load() != nil
 		a.Holdings.Files, a.Holdings.Room = k.dir.holdings()
 	}
 

@@ -41,7 +41,7 @@ type Holdings struct {
 	Room  int64         `msgpack:"r"` // bytes that it may add
 	Every time.Duration `msgpack:"e"` // its interval
 
-	Scheduled bool `msgpack:"s"` // it is taking a scheduled backup
+	Scheduled bool `msgpack:"s"` // it is taking a scheduled or early backup
 
 	Keep   int           `msgpack:"c"` // its retention
 	MaxAge time.Duration `msgpack:"a"`

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -32,6 +33,8 @@ type Order struct {
 	Key      string              `msgpack:"k"` // orders with the same key share a backup
 	Occasion backupfile.Occasion `msgpack:"o"`
 	Scope    backupfile.Scope    `msgpack:"s"`
+	// Wait begins or prolongs an [early] backup. The first order without it lets that backup complete.
+	Wait bool `msgpack:"w,omitempty"`
 }
 
 // Progress answers an [Order]. It is part of the wire format.
@@ -47,6 +50,26 @@ type task struct {
 	job    backup.Job
 	done   chan struct{}
 	result Progress // final once done is closed
+
+	// The fields of an early backup.
+	opened  chan struct{} // closed once it accepts copies
+	proceed func()        // ends its wait
+	ordered atomic.Pointer[time.Time]
+}
+
+func newTask(o *Order) *task {
+	t := &task{done: make(chan struct{}), proceed: func() {}}
+	t.job.Occasion, t.job.Scope = o.Occasion, o.Scope
+	t.ordered.Store(new(time.Now()))
+
+	if o.Wait {
+		until := make(chan struct{})
+		t.job.Until, t.proceed = until, sync.OnceFunc(func() { close(until) })
+		t.opened = make(chan struct{})
+		t.job.Opened = sync.OnceFunc(func() { close(t.opened) })
+	}
+
+	return t
 }
 
 // tasks holds the running and the recent tasks.
@@ -68,17 +91,17 @@ func (ts *tasks) close() {
 	ts.running.Wait()
 }
 
-// find returns the task of a key, which it starts if necessary. It returns nil if the node has stopped.
-func (ts *tasks) find(key string, run func(context.Context, *task)) *task {
+// find returns the task of an order, which it starts if necessary. It returns nil if the node has stopped.
+func (ts *tasks) find(o *Order, run func(context.Context, *task)) *task {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 
-	if t := ts.byKey[key]; t != nil || ts.byKey == nil {
+	if t := ts.byKey[o.Key]; t != nil || ts.byKey == nil {
 		return t
 	}
 
-	t := &task{done: make(chan struct{})}
-	ts.byKey[key] = t
+	t := newTask(o)
+	ts.byKey[o.Key] = t
 
 	ts.running.Go(func() {
 		run(ts.ctx, t)
@@ -88,7 +111,7 @@ func (ts *tasks) find(key string, run func(context.Context, *task)) *task {
 		ts.mu.Lock()
 		defer ts.mu.Unlock()
 
-		delete(ts.byKey, key)
+		delete(ts.byKey, o.Key)
 	})
 
 	return t
@@ -100,11 +123,10 @@ func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
 		return Progress{}, fmt.Errorf("the node keeps no backups: %w", segue.ErrRefused)
 	}
 
-	t := k.tasks.find(o.Key, func(ctx context.Context, t *task) {
+	t := k.tasks.find(o, func(ctx context.Context, t *task) {
 		t.job.ID = backup.NewJobID(k.Lifecycle.Time().Time)
-		t.job.Occasion, t.job.Scope = o.Occasion, o.Scope
 
-		if err := k.write(ctx, &t.job); err != nil {
+		if err := k.write(ctx, t); err != nil {
 			t.result = Progress{Failure: wire.Clip(err.Error(), maxFailure), Yielded: errors.Is(err, errYielded)}
 		} else {
 			t.result.Taken = t.job.ID
@@ -116,9 +138,19 @@ func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
 		return Progress{}, segue.ErrStopping
 	}
 
+	t.ordered.Store(new(time.Now()))
+
+	opened := t.opened
+	if !o.Wait {
+		t.proceed()
+
+		opened = nil
+	}
+
 	select {
 	case <-t.done:
 		return t.result, nil
+	case <-opened:
 	case <-time.After(tick):
 	case <-ctx.Done():
 	}
@@ -127,8 +159,9 @@ func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
 }
 
 // write takes a backup into this node's directory.
-func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
+func (k *Keeper) write(ctx context.Context, t *task) error {
 	var (
+		job     = &t.job
 		watcher sync.WaitGroup
 		out     *partial
 		w       *backupfile.Writer
@@ -144,20 +177,24 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	watcher.Go(func() { cancel(k.watch(ctx, job)) })
+	watcher.Go(func() { cancel(k.watch(ctx, t)) })
 
-	if job.Occasion.Reason == string(admin.Scheduled) {
-		k.scheduled.Store(&cancel)
-		defer k.scheduled.CompareAndSwap(&cancel, nil)
+	if job.Occasion.Reason == string(admin.Scheduled) || job.Until != nil {
+		k.yielding.Store(&cancel)
+		defer k.yielding.CompareAndSwap(&cancel, nil)
 	}
 
 	rules := k.retention(k.survey(ctx))
 
 	err := k.Backups.Take(ctx, job, func(ctx context.Context, h backupfile.Header) (_ *backupfile.Writer, err error) {
-		files, _ := k.dir.holdings()
-		f = describe(&h)
+		var displaced []File
 
-		out, err = k.dir.create(ctx, h.ID, rules.displaced(files, &f))
+		f = describe(&h)
+		if files, _ := k.dir.holdings(); job.Until == nil {
+			displaced = rules.displaced(files, &f)
+		}
+
+		out, err = k.dir.create(ctx, h.ID, displaced)
 		if err == nil {
 			w, err = backupfile.NewWriter(out, h)
 		}
@@ -185,9 +222,15 @@ func (k *Keeper) write(ctx context.Context, job *backup.Job) error {
 }
 
 // watch returns why a backup must be given up, or nil once ctx ends.
-func (k *Keeper) watch(ctx context.Context, job *backup.Job) error {
+func (k *Keeper) watch(ctx context.Context, t *task) error {
+	job, fed := &t.job, uint64(0)
+
 	for began, copying := time.Now(), time.Now(); clock.Pause(ctx, tick); {
-		copied, expected := job.Copied.Load(), job.Expected.Load()
+		if job.Waits() {
+			began, fed = time.Now(), job.Copied.Load()
+		}
+
+		copied, expected := job.Copied.Load()-fed, max(job.Expected.Load(), fed)-fed
 		if copied == 0 {
 			copying = time.Now()
 		}
@@ -202,6 +245,8 @@ func (k *Keeper) watch(ctx context.Context, job *backup.Job) error {
 			return err
 		case k.Lifecycle.Draining.Load():
 			return errors.New("the node is stopping")
+		case job.Waits() && time.Since(*t.ordered.Load()) > earlyLease:
+			return errors.New("no rollout has followed the rehearsal")
 		case took > waitLimit && job.Occasion.Reason != string(admin.Scheduled):
 			return fmt.Errorf("it would take longer than %v; set --backup-every to have a recent one", waitLimit)
 		}

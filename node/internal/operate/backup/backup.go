@@ -230,6 +230,8 @@ func (r *run) copyAll() error {
 		}
 	})
 
+	r.awaitFeed()
+
 	if err := r.copyShards(); err != nil {
 		r.fail(explainLoss(err))
 	}
@@ -266,22 +268,10 @@ func (r *run) closeShard(id segue.ShardID) {
 // If the caller has the process's reply already, start uses it unless a copy has started. The reply is then still
 // consistent, because no message from or to the process is delivered before its copy starts.
 func (r *run) start(addr segue.Address, reply *operator.BackupReply) <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	s := &r.shards[segue.ShardOf(addr, uint32(len(r.shards)))]
-
-	done := s.copies[addr]
-	if done != nil || s.closed || !r.scope.match(addr) {
-		return done
+	done := make(chan struct{})
+	if other, claimed := r.claim(addr, done); !claimed {
+		return other
 	}
-
-	if s.copies == nil {
-		s.copies = map[segue.Address]chan struct{}{}
-	}
-
-	done = make(chan struct{})
-	s.copies[addr] = done
 
 	go func() {
 		defer close(done)
@@ -297,6 +287,25 @@ func (r *run) start(addr segue.Address, reply *operator.BackupReply) <-chan stru
 	}()
 
 	return done
+}
+
+// claim lets the caller copy a process, and close done afterwards. Otherwise it returns the channel of an earlier copy, or nil.
+func (r *run) claim(addr segue.Address, done chan struct{}) (other <-chan struct{}, claimed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	s := &r.shards[segue.ShardOf(addr, uint32(len(r.shards)))]
+	if s.copies[addr] != nil || s.closed || !r.scope.match(addr) {
+		return s.copies[addr], false
+	}
+
+	if s.copies == nil {
+		s.copies = map[segue.Address]chan struct{}{}
+	}
+
+	s.copies[addr] = done
+
+	return nil, true
 }
 
 // await is like [run.start], and waits for the copy. The copy continues if ctx ends.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -60,6 +61,7 @@ type hold struct {
 	coordinator segue.NodeID
 	until       time.Time
 	copied      map[segue.Address]bool
+	fed, sated  atomic.Bool // the backup has begun, and has ceased, to accept a [Feed]
 }
 
 type delivery struct {

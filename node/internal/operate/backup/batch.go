@@ -69,7 +69,7 @@ func (r *run) copyShards() error {
 			return err
 		}
 
-		list = r.toCopy(list, receivers[shard])
+		list = r.toCopy(shard, list, receivers[shard])
 
 		var owner segue.NodeID
 
@@ -198,8 +198,9 @@ func (r *run) started(addr segue.Address) bool {
 	return r.shards[segue.ShardOf(addr, uint32(len(r.shards)))].copies[addr] != nil
 }
 
-// toCopy returns the listed processes of a shard and the receivers of its unsettled deliveries, if they are within the scope.
-func (r *run) toCopy(list, receivers []segue.Address) []segue.Address {
+// toCopy returns the listed processes of a shard and the receivers of its unsettled deliveries, if they are within the scope. A job
+// omits those whose copies have begun.
+func (r *run) toCopy(shard segue.ShardID, list, receivers []segue.Address) []segue.Address {
 	for _, addr := range receivers {
 		if !slices.Contains(list, addr) {
 			list = append(list, addr)
@@ -215,7 +216,7 @@ func (r *run) toCopy(list, receivers []segue.Address) []segue.Address {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	return slices.DeleteFunc(list, func(addr segue.Address) bool { return !r.scope.match(addr) })
+	return slices.DeleteFunc(list, func(addr segue.Address) bool { return !r.scope.match(addr) || r.shards[shard].copies[addr] != nil })
 }
 
 // askSave asks an owner for copies once the link has room for them. A full link would delay the renewals of barriers and leases.

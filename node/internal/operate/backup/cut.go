@@ -196,6 +196,14 @@ func (c *cut) settled(addr segue.Address) bool {
 	return !c.unsettled(addr)
 }
 
+// allSettled reports whether every process may be copied from now on.
+func (c *cut) allSettled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return !c.truncated && len(c.receivers) == 0
+}
+
 // awaitSettled returns when a process may be copied. The router's timeout bounds each delivery.
 func (c *cut) awaitSettled(ctx context.Context, addr segue.Address) error {
 	return c.await(ctx, func() bool { return !c.unsettled(addr) })

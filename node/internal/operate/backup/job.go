@@ -38,6 +38,10 @@ type Job struct {
 	ID       string // from [NewJobID]
 	Occasion backupfile.Occasion
 	Scope    backupfile.Scope
+	// Until is nil, or is closed when the job may begin to ask for copies. It waits for those of a [Feed] meanwhile.
+	Until <-chan struct{}
+	// Opened is called, if Until is set, once the job accepts them.
+	Opened func()
 
 	Expected       atomic.Uint64 // processes in the cluster, once the job has begun
 	Copied, Unread atomic.Uint64 // processes so far
@@ -55,6 +59,34 @@ func NewJobID(now time.Time) string {
 }
 
 func isJob(id string) bool { return strings.Contains(id, "-") }
+
+// Waits reports whether [Job].Until is open. The job may be nil.
+func (j *Job) Waits() bool {
+	if j == nil || j.Until == nil {
+		return false
+	}
+
+	select {
+	case <-j.Until:
+		return false
+	default:
+		return true
+	}
+}
+
+// awaitFeed returns when the job may ask for copies, or the backup has ended.
+func (r *run) awaitFeed() {
+	if !r.job.Waits() {
+		return
+	}
+
+	r.job.Opened()
+
+	select {
+	case <-r.job.Until:
+	case <-r.ctx.Done():
+	}
+}
 
 // onDisk runs a write to the backup. Writes do not overlap. The job may be nil.
 func (j *Job) onDisk(write func() error) error {
@@ -85,7 +117,7 @@ func (j *Job) watch(ctx context.Context) error {
 	var progress, disk stopwatch
 
 	for clock.Pause(ctx, diskTimeout/4) {
-		if j.fetching.Load() > 0 {
+		if j.fetching.Load() > 0 || j.Waits() {
 			j.steps.Add(1)
 		}
 

@@ -78,6 +78,8 @@ type Request struct {
 	Schedules bool `msgpack:"t,omitempty"`
 	// Save asks the owner of these processes for copies. Segue 0.5.0 and earlier refuse it as a bad request.
 	Save []string `msgpack:"s,omitempty"`
+	// Feed is sent only to the coordinator of a [Job].
+	Feed *FeedRequest `msgpack:"e,omitempty"`
 }
 
 // A Response answers a [Request]. It is part of the wire format.
@@ -113,6 +115,8 @@ func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *
 		err = s.serveCheck(ctx, q.Check, a)
 	case len(q.Save) > 0:
 		a.Saved = s.serveSave(ctx, q.Save)
+	case q.Feed != nil:
+		err = s.serveFeed(q.Feed)
 	case q.Recovers, q.Rewinds, q.Schedules:
 	case q.Flush:
 		if s.Flush != nil {

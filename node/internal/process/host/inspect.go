@@ -33,17 +33,28 @@ type Inspection struct {
 
 	Unencodable error
 	Parked      bool // this release cannot read it
+	Confirmed   bool // the state can no longer be rolled back
 }
 
 // CopyOf copies a process that this node owns. It fails with [segue.ErrNotFound] if the process has ended, and
-// waits for the turns that precede the copy for at most the given time.
-func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration) (*Inspection, error) {
+// waits for the turns that precede the copy for at most the given time. It calls also in the same turn, unless that is nil.
+func (h *Host) CopyOf(
+	ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration, also func(Process, *Inspection),
+) (*Inspection, error) {
 	c := &Inspection{}
 
-	err := h.inspect(ctx, shard, addr, wait, func(p *process, e *handoff.Effect) { h.sample(p, e, c) })
+	confirmed, err := h.inspect(ctx, shard, addr, wait, func(p *process, e *handoff.Effect) {
+		h.sample(p, e, c)
+
+		if also != nil {
+			also(Process{Entry: (*Entry)(p), Effect: e, h: h}, c)
+		}
+	})
 	if err != nil {
 		return nil, err
 	}
+
+	c.Confirmed = confirmed
 
 	return c, nil
 }
@@ -69,19 +80,22 @@ const (
 // Inspect runs look between two turns of a process that this node owns. It fails with [segue.ErrNotFound] if the
 // process has ended. After any other error, look may still be running.
 func (h *Host) Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, form Form, look func(*Entry)) error {
-	return h.inspect(ctx, shard, addr, inspectTimeout, func(p *process, _ *handoff.Effect) {
+	_, err := h.inspect(ctx, shard, addr, inspectTimeout, func(p *process, _ *handoff.Effect) {
 		if form == Loaded {
 			_ = h.load(p) // look sees that there is no state
 		}
 
 		look((*Entry)(p))
 	})
+
+	return err
 }
 
-// inspect runs look between two turns of a process.
+// inspect runs look between two turns of a process. It reports whether the reply was released in time, as that of a read is once
+// the state that it shows is safe.
 func (h *Host) inspect(
 	ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration, look func(*process, *handoff.Effect),
-) error {
+) (confirmed bool, _ error) {
 	ended, done := false, make(chan struct{})
 	req := &handoff.Request{
 		Client: handoff.ClientID{handoff.ClientCopy}, Body: handoff.Body{Name: inspectMessage}, Deadline: int64(wait),
@@ -106,24 +120,24 @@ func (h *Host) inspect(
 	switch _, unstarted := h.inspections.pending.LoadAndDelete(req.Client); {
 	case !unstarted:
 	case !answered:
-		return fmt.Errorf("%s: %w", addr, segue.ErrOutcomeUnknown)
+		return false, fmt.Errorf("%s: %w", addr, segue.ErrOutcomeUnknown)
 	case w.Outcome.Redirect:
-		return fmt.Errorf("shard %d moved: %w", shard, segue.ErrNotOwner)
+		return false, fmt.Errorf("shard %d moved: %w", shard, segue.ErrNotOwner)
 	default:
-		return segue.FromCode(w.Outcome.Refusal, w.Outcome.Detail)
+		return false, segue.FromCode(w.Outcome.Refusal, w.Outcome.Detail)
 	}
 
 	select {
 	case <-done:
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	}
 
 	if ended {
-		return NotFound(addr)
+		return false, NotFound(addr)
 	}
 
-	return nil
+	return answered && !w.Outcome.Redirect && w.Outcome.Refusal == "" && w.Outcome.Reply.Code == "", nil
 }
 
 // runInspection runs a pending inspection. It refuses an unknown one, such as one forwarded during a handoff.

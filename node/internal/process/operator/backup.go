@@ -81,12 +81,29 @@ func (o *Service) backUp(p host.Process, q *BackupQuery) (*BackupReply, error) {
 			reply.Delivered = o.Driver().Remembered(p.Shard(), p.Addr, q.Delivered)
 		default:
 			reply, err = o.save(p)
+			reply.Saved = o.Offer(reply.Saved.Condition, reply.Saved.Record)
 		}
 
 		return err
 	})
 
 	return &reply, err
+}
+
+// SaveSmall copies a process for a backup during another turn. It reports false if only a [handoff.MessageBackup] can do that.
+func (o *Service) SaveSmall(p host.Process) (saved Saved, ok bool) {
+	_ = image.Isolate(func() error { // that turn reports the error
+		if !p.Is(image.Live) || len(p.Outbox()) > 0 {
+			return nil
+		}
+
+		reply, err := o.save(p)
+		saved, ok = reply.Saved, err == nil && len(reply.Saved.Record) <= MaxInline
+
+		return err
+	})
+
+	return saved, ok
 }
 
 // save encodes a process as one self-contained record.
@@ -122,7 +139,7 @@ func (o *Service) save(p host.Process) (BackupReply, error) {
 		return BackupReply{}, host.NotFound(p.Addr)
 	}
 
-	return BackupReply{Saved: o.Offer(condition, saved.Root.Bytes), Outbox: len(p.Outbox()) > 0}, nil
+	return BackupReply{Saved: Saved{Condition: condition, Record: saved.Root.Bytes}, Outbox: len(p.Outbox()) > 0}, nil
 }
 
 // DecodeReply decodes the reply to a request of a backup or restore.

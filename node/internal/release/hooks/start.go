@@ -79,6 +79,14 @@ func (s *Service) offerOf(ctx context.Context, release string) (Offer, error) {
 	return Offer{}, nil
 }
 
+// MayRunBeforeMove reports whether a release has a before_move hook, or has not said so.
+func (s *Service) MayRunBeforeMove(ctx context.Context, release string) bool {
+	offer, err := s.offerOf(ctx, release)
+	_, has := offer[admin.BeforeMove]
+
+	return has || err != nil
+}
+
 // Prepare schedules the hooks of the rollout that is about to start and waits for its before_move
 // hook. It returns why that hook failed, "" if the rollout may start. While a hook is running, the
 // error matches [segue.ErrRetry].

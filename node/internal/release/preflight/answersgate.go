@@ -28,9 +28,17 @@ type jobKey struct {
 	oldest   segue.Incarnation // the oldest incarnation among the release's nodes
 }
 
-// Await returns the complete rehearsal of a release, which it starts if necessary, and calls
+// A Wrapper runs the rehearsal of a release, together with other work.
+type Wrapper func(ctx context.Context, release string, rehearse func() (admin.Rehearsal, error)) (admin.Rehearsal, error)
+
+// Alone is the [Wrapper] without other work.
+func Alone(_ context.Context, _ string, rehearse func() (admin.Rehearsal, error)) (admin.Rehearsal, error) {
+	return rehearse()
+}
+
+// Await returns the complete rehearsal of a release, which it starts through wrap if necessary, and calls
 // progress meanwhile. If ctx ends first, the error matches [segue.ErrRetry].
-func (g *AnswersGate) Await(ctx context.Context, release string, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
+func (g *AnswersGate) Await(ctx context.Context, release string, wrap Wrapper, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
 	key := jobKey{release: release}
 
 	g.Preflight.Cluster.Table(func(t *ownership.Table) {
@@ -48,7 +56,9 @@ func (g *AnswersGate) Await(ctx context.Context, release string, progress func(a
 			ctx, cancel := context.WithTimeout(ctx, admin.MaxRehearsal)
 			defer cancel()
 
-			return g.Preflight.Rehearse(ctx, admin.RehearsalRequest{To: release}, func(r admin.Rehearsal) { j.Update(r, nil) })
+			return wrap(ctx, release, func() (admin.Rehearsal, error) {
+				return g.Preflight.Rehearse(ctx, admin.RehearsalRequest{To: release}, func(r admin.Rehearsal) { j.Update(r, nil) })
+			})
 		})
 
 	ticker := time.NewTicker(progressInterval)

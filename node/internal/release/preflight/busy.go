@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
 // How long a rehearsal waits to copy a process, which is possible only between two turns. The walk, its first pass
@@ -40,7 +42,27 @@ func (a copyAttempt) size() int64 {
 }
 
 func (pf *Checker) copyOf(ctx context.Context, addr segue.Address, wait time.Duration) copyAttempt {
-	c, err := pf.Host.CopyOf(ctx, segue.ShardOf(addr, pf.Cluster.Shards()), addr, wait)
+	c, err := pf.Host.CopyOf(ctx, segue.ShardOf(addr, pf.Cluster.Shards()), addr, wait, nil)
+
+	return copyAttempt{addr: addr, copied: c, err: err}
+}
+
+// walkCopy copies a process in the walk. The same turn serves the slice's feed, if the process is small.
+func (s *slice) walkCopy(ctx context.Context, addr segue.Address) copyAttempt {
+	if s.feed == nil {
+		return s.svc.copyOf(ctx, addr, walkWait)
+	}
+
+	keep := func() {}
+
+	c, err := s.svc.Host.CopyOf(ctx, segue.ShardOf(addr, s.svc.Cluster.Shards()), addr, walkWait, func(p host.Process, c *host.Inspection) {
+		if c.Unencodable == nil && !c.Parked && !image.Partial(&c.Record) && len(c.Sealed.Bytes) <= operator.MaxInline {
+			keep = s.feed.Copy(p)
+		}
+	})
+	if err == nil && c.Confirmed {
+		keep()
+	}
 
 	return copyAttempt{addr: addr, copied: c, err: err}
 }
@@ -58,7 +80,7 @@ func (x *rehearser) longTurns(shard segue.ShardID) map[segue.Address]bool {
 // prepareIfIdle is [rehearser.prepare], except that it postpones a busy process.
 func (x *rehearser) prepareIfIdle(ctx context.Context, addr segue.Address, running bool) (rehearsed, bool, error) {
 	if !running {
-		a := x.svc.copyOf(ctx, addr, walkWait)
+		a := x.walkCopy(ctx, addr)
 		if a.err == nil || errors.Is(a.err, segue.ErrNotFound) || errors.Is(a.err, segue.ErrNotOwner) {
 			return x.prepareCopy(ctx, a)
 		}

@@ -68,6 +68,8 @@ type Checker struct {
 	Config
 
 	Order *order.Planner
+	// OpenFeed returns nil unless a backup waits for copies. It must be set before the node runs.
+	OpenFeed func(context.Context) Feed
 
 	cleared    clearedShards
 	budget     replayBudget

@@ -19,6 +19,15 @@ const (
 	maxStretch = 7
 )
 
+// A Feed takes the copies for a backup from the turns in which a rehearsal reads the processes.
+type Feed interface {
+	// Copy runs in a turn. The caller runs keep if that state is confirmed.
+	Copy(p host.Process) (keep func())
+	// Flush starts to send the kept copies, and Close waits for them.
+	Flush()
+	Close()
+}
+
 // A slice is an owner's work for one request. One goroutine walks the shards and prepares batches. Each batch then waits
 // for its target in a goroutine of its own.
 type slice struct {
@@ -26,6 +35,7 @@ type slice struct {
 	answers *sliceAnswers // nil unless behavior is compared
 	targets map[segue.NodeID]*rehearser
 	opening sync.WaitGroup
+	feed    Feed // nil unless a backup waits for copies
 
 	began  time.Time
 	length time.Duration
@@ -126,6 +136,11 @@ func (x *rehearser) over() bool {
 func (s *slice) walk(ctx context.Context, moves []ownership.Move, after string) (*RehearseResponse, error) {
 	further := 0
 
+	s.feed = s.svc.OpenFeed(ctx)
+	if s.feed != nil {
+		defer s.feed.Close()
+	}
+
 	for i, m := range moves {
 		x := s.targets[m.To]
 		if i > 0 && (after != "" || m.To == s.svc.Cluster.ID() || x.over() || !x.awaitOpen()) {
@@ -144,6 +159,10 @@ func (s *slice) walk(ctx context.Context, moves []ownership.Move, after string) 
 		}
 
 		further = i
+	}
+
+	if s.feed != nil {
+		s.feed.Flush()
 	}
 
 	return s.answer(ctx, &RehearseResponse{After: after, Further: further})
