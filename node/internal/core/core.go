@@ -42,6 +42,7 @@ type Config struct {
 	CallTimeout    time.Duration
 	HandoffTimeout time.Duration
 	DrainTimeout   time.Duration
+	LatencyBudget  time.Duration
 	// RehearsalOnly is set for a node that only holds restored processes, and must not change them.
 	RehearsalOnly bool
 

@@ -35,7 +35,6 @@ import (
 type Config struct {
 	Zone, Machine string
 	Terms         remedy.Terms
-	LatencyBudget time.Duration
 	SuccessorWait time.Duration
 	Ephemeral     bool // the data directory is deleted with the node
 	// Checkpoint is set if a stop of all nodes keeps their state. CheckpointDir is "" if no kind needs a checkpoint for that.
@@ -234,7 +233,7 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 		Watches:        b.Calls.Watches,
 		Log:            c.Log,
 		HandoffTimeout: c.HandoffTimeout,
-		LatencyBudget:  cfg.LatencyBudget,
+		LatencyBudget:  c.LatencyBudget,
 		Trace:          cfg.Trace,
 		Fatal:          c.Fatal,
 		Outboxes:       b.Calls.Surveyor.Latest,

@@ -234,6 +234,7 @@ func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *pref
 		Consent:        c.Consent,
 		Time:           c.Time,
 		DrainTimeout:   c.DrainTimeout,
+		LatencyBudget:  c.LatencyBudget,
 		StoredVersions: stored.Versions,
 		DescribeStore:  stored.Describe,
 		StoreRefusal:   stored.Refusal,

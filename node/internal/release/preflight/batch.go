@@ -39,7 +39,7 @@ func (s *slice) rest(ctx context.Context) error {
 		return nil
 	}
 
-	if err := s.idle(func() error { return b.to.window.Ready(maxBatchBytes) }); err != nil {
+	if err := s.idle(func() error { return b.to.window.Ready(minBatchBytes) }); err != nil {
 		return err
 	}
 
@@ -61,7 +61,7 @@ func (b *batch) add(c rehearsed) {
 
 // send starts to complete the batch.
 func (b *batch) send() error {
-	x, held := b.to, max(b.bytes, maxBatchBytes)
+	x, held := b.to, max(b.bytes, minBatchBytes)
 	b.cost.here, x.last = time.Since(b.began), b
 
 	if len(b.copies)+len(b.replays) == 0 {
@@ -94,6 +94,10 @@ func (b *batch) complete(ctx context.Context) error {
 	least, _ := x.window.RoundTrip()
 	b.cost.here += time.Since(began) - b.cost.away
 	x.cycle = x.pace.cycle(b.cost.work(least))
+
+	if len(b.copies) > 0 {
+		x.pace.completed(b.copies[len(b.copies)-1].kind.Kind, b.cost.work(least))
+	}
 
 	return err
 }
@@ -133,7 +137,7 @@ func (b *batch) dryRun(ctx context.Context) error {
 		trip = b.cost.away
 	}
 
-	x.pace.probed(trip)
+	x.pace.probed(trip, x.svc.Host.Load().Wait)
 
 	if err := try(b.copies); err != nil {
 		return err

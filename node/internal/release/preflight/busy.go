@@ -183,7 +183,7 @@ func (pf *Checker) copyAll(ctx context.Context, list []segue.Address) (next func
 	next = func() (batch []copyAttempt) {
 		var size int64
 
-		for len(batch) == 0 || (len(attempts) > 0 && len(batch) < maxBatch && size < maxBatchBytes) {
+		for len(batch) == 0 || (len(attempts) > 0 && len(batch) < minBatch && size < minBatchBytes) {
 			a := <-attempts
 			batch = append(batch, a)
 			size += a.size()

@@ -44,6 +44,10 @@ const OpDryRun = peer.Op[DryRunRequest, DryRunResponse](peer.MethodDryRun)
 
 // ServeDryRun converts copies of another node's processes to this release and back.
 func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRunRequest) (*DryRunResponse, error) {
+	if !q.Agree && len(q.Records) == 0 { // a probe
+		return &DryRunResponse{}, nil
+	}
+
 	source, held := host.DryRunPeer(from), pf.holders()[from] // a holder passes records on unread, so its schemas do not matter
 
 	if q.Agree && !held {

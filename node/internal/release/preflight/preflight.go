@@ -50,7 +50,7 @@ type Config struct {
 	Consent   *major.Consent
 	Time      *clustertime.Clock
 
-	DrainTimeout time.Duration // this node's setting
+	DrainTimeout, LatencyBudget time.Duration // this node's settings
 
 	// StoredVersions calls found with the schema version of each stored process of a shard. It is nil without a
 	// store.

@@ -23,9 +23,6 @@ import (
 
 // Limits of a rehearsal.
 const (
-	// Copies in one request to the target; one copy may be larger.
-	maxBatch      = 16
-	maxBatchBytes = 16 << 10
 	// MaxSlice limits one request between neighbors, so that the caller can cancel. The batches in flight still complete.
 	MaxSlice = 500 * time.Millisecond
 	// Limits the failures that a response or a report lists. All failures are counted.
@@ -215,7 +212,7 @@ func (x *rehearser) fill(
 	ctx context.Context, b *batch, list []segue.Address, running map[segue.Address]bool,
 ) (rest []segue.Address, after string, _ error) {
 	for i, addr := range list {
-		if i > 0 && (i == maxBatch || b.bytes >= maxBatchBytes || x.over()) {
+		if i > 0 && (x.pace.full(addr.Kind, i, b.bytes) || x.over()) {
 			return list[i:], list[i-1].String(), nil
 		}
 

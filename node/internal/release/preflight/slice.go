@@ -70,7 +70,7 @@ func (pf *Checker) newSlice(ctx context.Context, moves []ownership.Move, a *slic
 	for _, m := range moves {
 		if s.targets[m.To] == nil {
 			x := &rehearser{
-				slice: s, to: host.DryRunPeer(m.To), converts: map[string]bool{},
+				slice: s, to: host.DryRunPeer(m.To), converts: map[string]bool{}, pace: pace{budget: pf.LatencyBudget},
 				window: pf.Peers.Window(ctx, 1, m.To), opened: make(chan struct{}),
 			}
 			s.targets[m.To] = x
