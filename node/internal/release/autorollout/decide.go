@@ -42,6 +42,9 @@ type View struct {
 // patience is how long a release waits for the approved one to answer. It then goes on trial without the comparison.
 const patience = 2 * time.Minute
 
+// profileDelay is how long it may take until this node sees that another one, which has just joined, is waiting too.
+const profileDelay = 3 * time.Second
+
 // An Action is what a node should do next.
 type Action uint8
 
@@ -166,12 +169,20 @@ func (v *View) begin(record *rights.Record, verdict *notes.Verdict) Decision {
 	// Any node of the release could start the rollout, but the rehearsal before it is expensive, so leave both to
 	// the oldest node that is waiting.
 	for _, id := range placement.Eligible(t, placement.OfRelease(release)) {
-		if p := t.Profiles[id]; t.Members[id].Inc < self.Inc && p.Unchecked && p.Rejected == "" {
+		if p := t.Profiles[id]; t.Members[id].Inc < self.Inc && (p.Unchecked || v.unreported(id)) && p.Rejected == "" {
 			return hold(Wait, "%s", withProgress("node "+t.Members[id].Name+" is preparing the rollout", p.Preparing))
 		}
 	}
 
 	return hold(Start, "preparing the rollout of release %s", release)
+}
+
+// unreported reports whether another node may have joined together with this one, and its profile may not have arrived yet.
+func (v *View) unreported(id segue.NodeID) bool {
+	t, m := v.Table, v.Table.Members[id]
+	recent := len(t.Rollouts) == 0 || uint64(m.Inc) > t.Rollouts[len(t.Rollouts)-1].Since
+
+	return recent && v.Unchanged < profileDelay && m.Name != t.Members[v.Self].Name
 }
 
 // awaits returns why the release still waits for a source release that has no running node, or "".

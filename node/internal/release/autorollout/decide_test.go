@@ -283,6 +283,21 @@ func TestWaitingNodeShowsTheRehearsal(t *testing.T) {
 	}
 }
 
+// Profiles travel with lease renewals. Without one, nodes that start together would each rehearse all processes.
+func TestYoungerNodeAwaitsTheProfileOfAnOlderOne(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(3).join("2").named("older").join("2").named("younger")
+	w.Table.Profiles = nil
+
+	for joined, want := range map[time.Duration]autorollout.Action{time.Second: autorollout.Wait, 5 * time.Second: autorollout.Start} {
+		w.Unchanged = joined
+		if d := autorollout.Decide(&w.View); d.Action != want {
+			t.Errorf("%v after the join: %+v, want action %v", joined, d, want)
+		}
+	}
+}
+
 func TestASuspendedNodeIsNoMissingReplica(t *testing.T) {
 	t.Parallel()
 
