@@ -91,17 +91,16 @@ func ignoreBody([]byte, any) error { return nil }
 // roundTrip sends a request to a node, which may be this one, and decodes the response into reply unless that is
 // nil. Only [op] and [bareOp] call it.
 func (c *Cluster) roundTrip(ctx context.Context, node segue.NodeID, code opcode, body, reply any) error {
-	payload, err := wire.Marshal(body)
+	var request, raw []byte
+
+	err := wire.Lend(body, func(payload []byte) (err error) {
+		request, err = wire.Marshal(&envelope{Op: code, Body: payload})
+
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("encode request: %w", err)
 	}
-
-	request, err := wire.Marshal(&envelope{Op: code, Body: payload})
-	if err != nil {
-		return fmt.Errorf("encode request: %w", err)
-	}
-
-	var raw []byte
 
 	if node == c.id {
 		raw = c.Control(ctx, node, request)

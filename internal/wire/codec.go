@@ -33,6 +33,19 @@ func AppendMarshal(dst []byte, v any) ([]byte, error) { return marshal(dst, v, f
 // Decoding such strings or times requires [Limits.AnyText]. Its limits are [MaxTransfer] and [MaxStateDepth].
 func AppendState(dst []byte, v any) ([]byte, error) { return marshal(dst, v, true) }
 
+// Lend calls use with the result of [Marshal], in a pooled buffer that use must not keep.
+func Lend(v any, use func([]byte) error) error {
+	e := getEncoder()
+	defer putEncoder(e)
+
+	e.out, e.anyText = e.out[:0], false
+	if err := e.top(v); err != nil {
+		return err
+	}
+
+	return use(e.out)
+}
+
 // marshal appends the encoding of v to dst. If dst is nil, it encodes into a pooled buffer and returns an exactly
 // sized copy, or the buffer itself if it exceeds [MaxRecord].
 func marshal(dst []byte, v any, anyText bool) ([]byte, error) {

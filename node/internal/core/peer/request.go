@@ -29,18 +29,24 @@ const OpChunk = Op[bulk.Request, bulk.Chunk](MethodChunk)
 
 // Ask sends a request to a node, which may be this one, and decodes the response.
 func (op Op[Q, A]) Ask(ctx context.Context, pc *Client, node segue.NodeID, q *Q) (*A, error) {
-	b, err := wire.Marshal(q)
-	if err == nil {
-		b, err = wire.Marshal(&request{Method: Method(op), Body: b})
-	}
+	var (
+		raw   []byte
+		asked error
+	)
 
+	err := wire.Lend(q, func(body []byte) error {
+		return wire.Lend(&request{Method: Method(op), Body: body}, func(b []byte) error {
+			raw, asked = pc.Cluster.Ask(ctx, node, b)
+
+			return nil
+		})
+	})
 	if err != nil {
 		return nil, fmt.Errorf("encode a peer request: %w: %w", err, segue.ErrBadRequest)
 	}
 
-	raw, err := pc.Cluster.Ask(ctx, node, b)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", pc.NameOf(node), err)
+	if asked != nil {
+		return nil, fmt.Errorf("%s: %w", pc.NameOf(node), asked)
 	}
 
 	a := new(A)
