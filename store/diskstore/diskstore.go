@@ -2,7 +2,7 @@
 //
 // A store that takes many small writes appends them to a log, in two files beside the bbolt file, and folds
 // (merges) them into the bbolt file in the background. Close removes the log. After a crash, all three files are
-// needed to recover the data.
+// needed to recover the data. A file that is mostly free is replaced by a copy of its records.
 //
 // The store reads through a memory mapping, so its cache is the kernel's page cache. Canceling a context does not
 // interrupt a call that is blocked in disk I/O.
@@ -50,7 +50,11 @@ type Store struct {
 	log    writeLog      // guarded by writer
 	closed bool          // guarded by writer
 
-	swap sync.RWMutex               // excludes readers while [Store.Rebuild] replaces db
+	maxBytes int
+	renamed  bool // see [Store.syncRename]; used like db
+	shrinker shrinker
+
+	swap sync.RWMutex               // excludes readers while db is replaced
 	last atomic.Pointer[lastCommit] // of db
 
 	changes atomic.Pointer[overlay] // includes every change that is logged but not yet folded
@@ -85,6 +89,8 @@ func (s *Store) String() string { return s.path }
 
 // Close implements [store.Store].
 func (s *Store) Close() error {
+	s.shrinker.stop()
+
 	s.writer <- struct{}{}
 	defer func() { <-s.writer }()
 
@@ -154,6 +160,10 @@ func (s *Store) exclusive(ctx context.Context, f func() error) error {
 // commit runs f in a write transaction, and stores the list of free pages if it has at most maxFree entries. It
 // avoids DB.Update, which after a panic may reread the file in a goroutine that [guarded] does not cover.
 func (s *Store) commit(maxFree int, f func(tx *bbolt.Tx) error) error {
+	if err := s.syncRename(); err != nil {
+		return err
+	}
+
 	stats := s.db.Stats()
 	s.db.NoFreelistSync = stats.FreePageN+stats.PendingPageN > maxFree
 

@@ -216,9 +216,11 @@ func (s *Store) rotate() error {
 	return nil
 }
 
+// awaitFold waits for the running fold. After its failure, the next write must fold the whole log.
 func (l *writeLog) awaitFold() (err error) {
 	if l.folded != nil {
 		err, l.folded = <-l.folded, nil
+		l.usable = l.usable && err == nil
 	}
 
 	return err
@@ -241,22 +243,33 @@ func (s *Store) commitAll(f func(tx *bbolt.Tx) error) error {
 	l.usable = false
 
 	err := s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error {
-		if l.mark != (logMark{}) {
-			if err := fold(tx, s.changes.Load(), l.mark); err != nil {
-				return err
-			}
+		if err := s.foldAll(tx); err != nil {
+			return err
 		}
 
 		return f(tx)
 	})
 	if err == nil {
 		s.changes.Store(newOverlay())
-		l.usable = true
-		l.segment = nil
-		l.size = 0
+		l.restart()
 	}
 
 	return err
+}
+
+func (s *Store) foldAll(tx *bbolt.Tx) error {
+	if s.log.mark == (logMark{}) {
+		return nil
+	}
+
+	return fold(tx, s.changes.Load(), s.log.mark)
+}
+
+// restart lets the log begin a new segment, after a commit has stored all of its changes.
+func (l *writeLog) restart() {
+	l.usable = true
+	l.segment = nil
+	l.size = 0
 }
 
 // closeLog folds the whole log and removes its files. After an error the files remain, for the next Open to

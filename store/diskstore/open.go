@@ -22,12 +22,13 @@ import (
 
 const (
 	pageSize    = 4096
+	denseFill   = 0.9         // share of each page that is used by records which arrive in key order
 	lockTimeout = time.Second // how long to wait for another process to close the file
 )
 
 // Open opens the store in a file, and creates the file if neither it nor its log exists.
 func Open(path string, opts Options) (*Store, error) {
-	s := &Store{path: path, writer: make(chan struct{}, 1), log: writeLog{logSettings: defaultLogSettings(opts)}}
+	s := &Store{path: path, maxBytes: opts.MaxBytes, writer: make(chan struct{}, 1), log: writeLog{logSettings: defaultLogSettings(opts)}}
 	s.changes.Store(newOverlay())
 
 	err := guarded(func() (err error) {
@@ -64,6 +65,10 @@ func Open(path string, opts Options) (*Store, error) {
 		}
 
 		return nil, classify(path, err)
+	}
+
+	if !opts.Salvage {
+		_ = os.Remove(copyPath(path)) // left by a crash
 	}
 
 	s.space.volume = func() (free, total int64) { return volume.Space(path) }

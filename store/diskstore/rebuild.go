@@ -22,7 +22,6 @@ import (
 const (
 	maxSetAside  = 3       // damaged files that are kept; no rebuild replaces one
 	rebuildBytes = 8 << 20 // size of a transaction that fills the new file
-	rebuildFill  = 0.9     // share of each page that it uses
 )
 
 // Damage describes what a rebuilt store lacks.
@@ -43,6 +42,8 @@ type Marker func(*Damage) []store.Batch
 // Rebuild replaces a file that fails with [store.ErrDamaged] by one with all of its readable records, and sets the
 // damaged file aside. It needs the disk space for both. Writes wait meanwhile. After an error the store is unchanged.
 func (s *Store) Rebuild(ctx context.Context, mark Marker) error {
+	defer s.shrinker.stop()()
+
 	return s.exclusive(ctx, func() error {
 		if s.closed || s.db.IsReadOnly() {
 			return fmt.Errorf("%w: the store is not open for writing", store.ErrUnavailable)
@@ -50,7 +51,7 @@ func (s *Store) Rebuild(ctx context.Context, mark Marker) error {
 
 		_ = s.log.awaitFold() // if that fold failed, its changes are still in s.changes
 
-		r := rebuild{path: s.path, root: s.last.Load().root, changes: s.changes.Load(), bound: s.bound, maxBytes: s.db.MaxSize}
+		r := rebuild{path: s.path, root: s.last.Load().root, changes: s.changes.Load(), bound: s.bound, maxBytes: s.maxBytes}
 		if err := r.run(ctx, mark); err != nil {
 			return err
 		}
@@ -280,7 +281,7 @@ func (r *rebuild) copyBucket(ctx context.Context, s *salvage, buckets map[string
 		if err == nil {
 			err = errors.Join(ctx.Err(), r.db.Update(func(tx *bbolt.Tx) (err error) {
 				b := tx.Bucket([]byte(name))
-				b.FillPercent = rebuildFill
+				b.FillPercent = denseFill
 
 				for i := 0; i < len(part) && err == nil; i++ {
 					err = b.Put(part[i].key, part[i].sealed)

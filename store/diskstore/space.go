@@ -1,6 +1,7 @@
 package diskstore
 
 import (
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -52,6 +53,29 @@ func (s *Store) MeasureSpace() Space {
 	m.last.Store(&space)
 
 	return space
+}
+
+// Size returns the bytes of the store's file and its log.
+func (s *Store) Size() (size int64) {
+	logs := logPaths(s.path)
+
+	for _, name := range append(logs[:], s.path) {
+		if info, err := os.Stat(name); err == nil { // a store may have no log
+			size += info.Size()
+		}
+	}
+
+	return size
+}
+
+// wasteful returns the bytes of the pages in use, and whether more than half of a large file is free.
+func (m *spaceMeter) wasteful() (used int64, _ bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	free := int64(m.reusable+m.fragmented) * pageSize
+
+	return m.size - free, free > max(m.size/2, minWaste)
 }
 
 // committed notes the last commit, and updates the counts of free pages. It must be called after each commit.

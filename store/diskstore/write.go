@@ -58,6 +58,7 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 		}
 
 		defer s.MeasureSpace()
+		defer s.shrinkIfWasteful()
 
 		if s.mayLog() && s.writeLogged(batches) {
 			return nil
