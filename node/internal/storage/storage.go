@@ -155,6 +155,10 @@ func (s *Subsystem) addWriter(cfg *Config, target store.Store, c *core.Subsystem
 	s.Writer, s.Flush = w, w.Flush
 	p.Host.Stored = w.Fetch
 
+	if s.file != nil {
+		c.Metrics.ObserveStoreSize(s.file.Size)
+	}
+
 	addPassivation(cfg, w, c, p)
 	durable.OpTwin.HandleFrom(c.Mux, w.ServeTwin)
 	c.AddTask("store", w.Run)

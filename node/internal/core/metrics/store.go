@@ -36,6 +36,13 @@ func (m *Metrics) ObserveStore(lag func() time.Duration, fault func() error) fun
 	}
 }
 
+// ObserveStoreSize registers the gauge of the embedded store's size.
+func (m *Metrics) ObserveStoreSize(size func() int64) {
+	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "segue_store_size_bytes", Help: "Size of the embedded store's file and log.",
+	}, func() float64 { return float64(size()) }))
+}
+
 // ObserveRepairs registers the counter of repairs of the store, and returns the function that counts one by its source.
 func (m *Metrics) ObserveRepairs(sources ...string) func(source string) {
 	repairs := prometheus.NewCounterVec(prometheus.CounterOpts{

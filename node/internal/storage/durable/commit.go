@@ -101,6 +101,11 @@ func (w *Writer) write(ctx context.Context, group []job) error {
 	next := position(w.position.Load() + 1)
 	enrols := slices.ContainsFunc(group, func(j job) bool { return j.enrols })
 
+	write := w.Store.Write
+	if slices.ContainsFunc(group, func(j job) bool { return j.empties }) {
+		write = w.file().WriteToCopy
+	}
+
 	for {
 		batches := w.batches(group)
 		if enrols {
@@ -111,7 +116,7 @@ func (w *Writer) write(ctx context.Context, group []job) error {
 			return nil
 		}
 
-		err := w.Store.Write(ctx, append(batches, w.advance(next, enrols)))
+		err := write(ctx, append(batches, w.advance(next, enrols)))
 		if stale, is := errors.AsType[*store.StaleError](err); is {
 			w.fence(group, stale.Current)
 

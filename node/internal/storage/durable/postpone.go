@@ -1,24 +1,46 @@
 package durable
 
 import (
+	"context"
 	"slices"
+	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 )
 
 // A node may give up most of its shards at once. If writes waited behind those deletions, they would exceed the lag
-// that async durability permits, and their owners would drop this node as a mirror.
+// that async durability permits, and their owners would drop this node as a mirror. The deletions would also compete with the moves
+// that cause them, although a node that gives up all shards can drop the store's whole file instead.
+
+const (
+	// Deletions begin once no further one has been added for deleteAfter, or the first has waited for deleteWithin.
+	deleteAfter, deleteWithin = 3 * time.Second, 30 * time.Second
+	// Fewer processes than minEmptying are deleted faster one by one than with a new file.
+	minEmptying = 64
+)
 
 // mayPostpone reports whether a submission only deletes a copy that this node has given up.
 func (w *Writer) mayPostpone(writes []handoff.Write) bool {
 	return len(writes) == 1 && writes[0].Op == handoff.WriteClear && writes[0].Proof.Valid() && !w.shared()
 }
 
-// postpone queues a job that the jobs of other home shards may overtake. A flush does not overtake it.
+// postpone queues a job that the jobs of other home shards may overtake. A flush does not overtake it, and is postponed too.
 func (q *queue) postpone(j *job) { q.postponed = append(q.postponed, *j) }
 
+// postponedFor returns how long the first postponed job may still wait, at a time of the node's clock.
+func (q *queue) postponedFor(now int64) time.Duration {
+	if len(q.postponed) == 0 || slices.ContainsFunc(q.postponed, func(j job) bool { return !j.hasShard() }) {
+		return 0
+	}
+
+	first, last := q.postponed[0].queued, q.postponed[len(q.postponed)-1].queued
+
+	return max(min(deleteWithin-time.Duration(now-first), deleteAfter-time.Duration(now-last)), 0)
+}
+
 // resume moves the selected postponed jobs to the end of the queue.
-func (q *queue) resume(selects func(*job) bool) {
+func (q *queue) resume(now int64, selects func(*job) bool) {
 	for i := 0; i < len(q.postponed); {
 		j := &q.postponed[i]
 		if !selects(j) {
@@ -27,21 +49,68 @@ func (q *queue) resume(selects func(*job) bool) {
 			continue
 		}
 
+		j.queued = now // its wait is no lag
 		q.jobs, q.size = append(q.jobs, *j), q.size+j.weight()
 		q.postponed = slices.Delete(q.postponed, i, i+1)
 	}
 }
 
-func (q *queue) resumeAll() { q.resume(func(*job) bool { return true }) }
+func (q *queue) resumeAll(now int64) { q.resume(now, func(*job) bool { return true }) }
 
-// takePostponed appends the oldest postponed job to group, unless its shard still has earlier jobs in the queue.
-func (q *queue) takePostponed(group []job) []job {
-	if len(q.postponed) == 0 || slices.ContainsFunc(q.jobs, func(j job) bool { return j.Home == q.postponed[0].Home }) {
+// takePostponed appends the oldest postponed job to group if it is due, unless it must follow jobs that are still in the queue.
+func (q *queue) takePostponed(group []job, now int64) []job {
+	if len(q.postponed) == 0 || q.postponedFor(now) > 0 {
 		return group
 	}
 
-	group = append(group, q.postponed[0])
+	first := q.postponed[0]
+	first.queued = now
+
+	switch {
+	case !first.hasShard() && len(q.jobs) > 0:
+		q.jobs = append(q.jobs, first)
+	case slices.ContainsFunc(q.jobs, func(j job) bool { return j.Home == first.Home }):
+		return group
+	default:
+		group = append(group, first)
+	}
+
 	q.postponed = slices.Delete(q.postponed, 0, 1)
 
 	return group
+}
+
+// gatherDeletions lets one commit make all deletions that are due, if they leave the embedded store nearly empty.
+func (w *Writer) gatherDeletions(ctx context.Context, stopping bool) {
+	var (
+		shards  []segue.ShardID
+		removes uint32
+	)
+
+	w.mu.Lock()
+	if stopping || w.queue.postponedFor(w.Lifecycle.Clock()) == 0 {
+		for i := range w.queue.postponed {
+			if j := &w.queue.postponed[i]; j.hasShard() {
+				shards, removes = append(shards, j.Home), removes+j.Removes
+			}
+		}
+	}
+	w.mu.Unlock()
+
+	if removes < minEmptying || w.file() == nil || !w.file().HoldsLittleBesides(ctx, shards) {
+		return
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.urgent = true
+	w.queue.resume(w.Lifecycle.Clock(), func(j *job) bool {
+		j.empties = j.hasShard() && slices.Contains(shards, j.Home)
+		if j.empties {
+			j.Removes = 0 // so that they form one group
+		}
+
+		return j.empties
+	})
 }

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -20,6 +21,8 @@ func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
 		return job{Write: handoff.Write{Op: handoff.WriteUpdate, Shard: id, Home: home, Data: make([]byte, size)}}
 	}
 
+	flush := job{flushed: make(chan struct{})}
+
 	for name, test := range map[string]struct {
 		jobs []job
 		want [][]uint64 // positions in jobs, by group
@@ -27,9 +30,13 @@ func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
 		"other shard":         {[]job{deletion(1), deletion(2), write(3, 3, 1)}, [][]uint64{{2, 0}, {1}}},
 		"same shard":          {[]job{deletion(1), deletion(2), write(2, 2, 1)}, [][]uint64{{1, 2, 0}}},
 		"quarantined process": {[]job{deletion(1), deletion(2), write(9, 2, 1)}, [][]uint64{{1, 2, 0}}},
-		"flush":               {[]job{deletion(1), deletion(2), {flushed: make(chan struct{})}}, [][]uint64{{0, 1, 2}}},
-		"earlier write":       {[]job{write(2, 2, maxGroupBytes), write(1, 1, 1), deletion(1)}, [][]uint64{{0}, {1, 2}}},
-		"backlog":             {[]job{deletion(1), write(2, 2, maxGroupBytes), write(2, 2, 1)}, [][]uint64{{1, 0}, {2}}},
+		"flush":               {[]job{deletion(1), deletion(2), flush}, [][]uint64{{0}, {1}, {2}}},
+		"write after a flush": {[]job{deletion(1), deletion(2), flush, write(3, 3, 1)}, [][]uint64{{3, 0}, {1}, {2}}},
+		"flush after a backlog": {
+			[]job{write(2, 2, maxGroupBytes), write(2, 2, maxGroupBytes), write(2, 2, 1), deletion(1), flush}, [][]uint64{{0, 3}, {1}, {2, 4}},
+		},
+		"earlier write": {[]job{write(2, 2, maxGroupBytes), write(1, 1, 1), deletion(1)}, [][]uint64{{0}, {1, 2}}},
+		"backlog":       {[]job{deletion(1), write(2, 2, maxGroupBytes), write(2, 2, 1)}, [][]uint64{{1, 0}, {2}}},
 	} {
 		var (
 			q   queue
@@ -47,13 +54,33 @@ func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
 			}
 		}
 
-		for group := q.take(nil); len(group) > 0; group = q.take(nil) {
+		for group := q.take(nil, int64(deleteAfter)); len(group) > 0; group = q.take(nil, int64(deleteAfter)) {
 			got = append(got, seqsOf(group))
 		}
 
 		if diff := cmp.Diff(test.want, got); diff != "" || q.size != 0 {
 			t.Errorf("%s: %d bytes remain; groups (-want +got):\n%s", name, q.size, diff)
 		}
+	}
+}
+
+func TestDeletionsWaitForTheEndOfTheMoves(t *testing.T) {
+	var q queue
+
+	for now := time.Duration(0); now < deleteWithin; now += time.Second {
+		q.postpone(&job{Write: handoff.Write{Op: handoff.WriteClear, Home: segue.ShardID(len(q.postponed))}, queued: int64(now)})
+
+		if group := q.take(nil, int64(now)); len(group) > 0 || !q.idle(int64(now)) {
+			t.Fatalf("a deletion began after %v of moves", now)
+		}
+
+		if wait := q.postponedFor(int64(now + deleteAfter)); wait > 0 {
+			t.Fatalf("%v after the last move, deletions wait for %v more", deleteAfter, wait)
+		}
+	}
+
+	if group := q.take(nil, int64(deleteWithin)); len(group) != 1 || group[0].queued != int64(deleteWithin) {
+		t.Errorf("after %v the group is %+v, want the first deletion without a lag", deleteWithin, group)
 	}
 }
 

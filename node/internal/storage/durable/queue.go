@@ -25,10 +25,19 @@ const removalBytes = 256
 // clears all shards at once, which would take too much memory in one transaction.
 func (j *job) weight() int { return len(j.Data) + int(j.Removes)*removalBytes }
 
-func (q *queue) empty() bool { return len(q.jobs) == 0 && len(q.postponed) == 0 }
+// idle reports whether no job is due.
+func (q *queue) idle(now int64) bool {
+	return len(q.jobs) == 0 && (len(q.postponed) == 0 || q.postponedFor(now) > 0)
+}
 
 func (q *queue) add(j *job) {
-	q.resume(func(p *job) bool { return !j.hasShard() || p.Home == j.Home })
+	if !j.hasShard() && len(q.postponed) > 0 {
+		q.postpone(j)
+
+		return
+	}
+
+	q.resume(j.queued, func(p *job) bool { return p.hasShard() && p.Home == j.Home })
 
 	// Below the limit j joins the next group, and so is stored atomically with all jobs before it.
 	if j.Op == handoff.WriteSnapshot && q.size < maxGroupBytes {
@@ -88,7 +97,7 @@ func (q *queue) prepend(jobs []job) {
 }
 
 // take appends the next group of jobs to group. It never splits the writes of one [Writer.Submit].
-func (q *queue) take(group []job) []job {
+func (q *queue) take(group []job, now int64) []job {
 	first, n := len(group), 0
 
 	for size := 0; n < len(q.jobs) && (size < maxGroupBytes || !q.jobs[n-1].last); n++ {
@@ -107,5 +116,5 @@ func (q *queue) take(group []job) []job {
 	clear(q.snapshots)
 	clear(q.coverages)
 
-	return q.takePostponed(group)
+	return q.takePostponed(group, now)
 }

@@ -58,7 +58,7 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 			q.add(&test.jobs[i])
 		}
 
-		for group := q.take(nil); len(group) > 0; group = q.take(nil) {
+		for group := q.take(nil, 0); len(group) > 0; group = q.take(nil, 0) {
 			if got == nil && group[0].queued != 1 {
 				t.Errorf("%s: the first group was queued at %d, want 1", name, group[0].queued)
 			}

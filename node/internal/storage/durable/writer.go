@@ -154,6 +154,7 @@ type job struct {
 	vouches   bool        // the job records that this incarnation has checked the shard for a rewind
 	enrols    bool        // the job registers this incarnation in the store again, after a rewind
 	probes    bool        // the job is a flush that also checks the store for a rewind
+	empties   bool        // the job is one of the deletions that leave the embedded store nearly empty
 	positions bool        // the job also stores the position of its shard
 }
 
@@ -172,7 +173,7 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	w.urgent = w.urgent || urgent
 
 	if len(w.queue.postponed) > 0 && w.Reserve.short() {
-		w.queue.resumeAll() // the writes may need the space that the deletions free
+		w.queue.resumeAll(now) // the writes may need the space that the deletions free
 	}
 
 	for i := range writes {
@@ -303,10 +304,13 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 	var group []job
 
 	for {
+		stopping := ctx.Err() != nil
+
 		w.gather()
+		w.gatherDeletions(committing, stopping)
 
 		var wait time.Duration
-		group, wait = w.take(group[:0], ctx.Err() != nil)
+		group, wait = w.take(group[:0], stopping)
 		if len(group) > 0 {
 			if !w.commit(committing, group) {
 				return
@@ -315,7 +319,7 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 			w.finish(ctx, group)
 			clear(group)
 			runtime.Gosched() // the replies leave before the next sync occupies this thread
-		} else if ctx.Err() != nil {
+		} else if stopping {
 			return
 		}
 
@@ -358,14 +362,16 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	now := w.Lifecycle.Clock()
+
 	if len(w.queue.jobs) > 0 && !w.urgent && !stopping {
-		if wait := w.Policy.Bound/deferFraction - time.Duration(w.Lifecycle.Clock()-w.queue.jobs[0].queued); wait > 0 {
+		if wait := w.Policy.Bound/deferFraction - time.Duration(now-w.queue.jobs[0].queued); wait > 0 {
 			return group, wait
 		}
 	}
 
-	if stopping {
-		w.queue.resumeAll()
+	if stopping || (len(w.queue.postponed) > 0 && w.Reserve.short()) {
+		w.queue.resumeAll(now)
 	}
 
 	for _, j := range w.compacted { // skip compactions that a later snapshot or delete has made obsolete
@@ -374,9 +380,9 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 		}
 	}
 
-	group, w.compacted = w.queue.take(group), nil
+	group, w.compacted = w.queue.take(group, now), nil
 
-	w.urgent = !w.queue.empty()
+	w.urgent = !w.queue.idle(now)
 	if w.urgent {
 		wake.Signal(w.wake)
 	}
