@@ -201,7 +201,7 @@ func TestPaceOfLargeRecords(t *testing.T) {
 func TestPaceFollowsTheBudget(t *testing.T) {
 	t.Parallel()
 
-	const cost = 10 * time.Microsecond // of encoding a process
+	const cost = 7 * time.Microsecond // of encoding a process
 
 	var before struct{ block, inFlight int }
 
@@ -222,8 +222,12 @@ func TestPaceFollowsTheBudget(t *testing.T) {
 
 		before.block, before.inFlight = block, inFlight
 
-		if idle := s.blockRoom(0, cost, s.now.Add(callsLast)); idle != int(idleShare/cost) {
-			t.Errorf("budget %v: blocks of %d without calls, want %d", budget, idle, idleShare/cost)
+		if idle := s.blockRoom(0, cost, s.now.Add(callsLast)); idle != min(int(max(idleShare, budget/encodeShare)/cost), maxBlockBytes>>10) {
+			t.Errorf("budget %v: blocks of %d without calls, want the largest that encode in time", budget, idle)
+		}
+
+		if slow := s.blockRoom(0, 10*cost, s.now); slow > minBlock && time.Duration(slow)*10*cost > budget/encodeShare {
+			t.Errorf("budget %v: a slow encoder gets blocks of %d", budget, slow)
 		}
 	}
 }
