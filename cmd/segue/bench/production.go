@@ -15,6 +15,8 @@ import (
 
 const (
 	productionNodes = 3
+	// The stages and the bake are shortened to waitPerCart, in which the nodes can still copy the backup, as in their default minute.
+	waitPerCart = 50 * time.Microsecond
 	// The nodes have settled once they use less than quietShare of a CPU for quietInterval.
 	quietInterval = 2 * time.Second
 	quietShare    = 0.2
@@ -32,6 +34,7 @@ type production struct {
 
 	name, way  string // name is the prefix of the figures
 	dir        string
+	wait       time.Duration // for each stage, and for the bake
 	old, fresh []*process
 	customer   *customer
 	admin      *admin.Client // connected to a node that stays
@@ -70,7 +73,7 @@ func (b *bench) wholeDeploy(ctx context.Context, name, way, program string) erro
 	return b.withDataDir(func(dir string) error {
 		return b.inGroup(ctx, func(ctx context.Context, g *group) error {
 			g.program, g.workload = program, gatedCarts
-			p := &production{group: g, name: name, way: way, dir: dir}
+			p := &production{group: g, name: name, way: way, dir: dir, wait: time.Duration(b.Processes) * waitPerCart}
 
 			defer p.close()
 
@@ -88,7 +91,7 @@ func (b *bench) wholeDeploy(ctx context.Context, name, way, program string) erro
 	})
 }
 
-// startNodes starts the nodes of a release. Their waits for stages and bake are as short as possible.
+// startNodes starts the nodes of a release.
 func (p *production) startNodes(ctx context.Context, release string, expect int, flags ...string) ([]*process, error) {
 	list := make([]*process, productionNodes)
 
@@ -104,7 +107,7 @@ func (p *production) startNodes(ctx context.Context, release string, expect int,
 
 		list[i], err = p.start(ctx, release, expect, append([]string{
 			"--production", "--durability", "async", "--data-dir", filepath.Join(dir, "data"), "--pack-idle=false",
-			"--rollout-stage-time", "1ms", "--rollout-bake", "1ms",
+			"--rollout-stage-time", p.wait.String(), "--rollout-bake", p.wait.String(),
 		}, flags...)...)
 		if err != nil {
 			return nil, err
