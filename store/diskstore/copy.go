@@ -210,6 +210,8 @@ func (s *Store) copyPart(ctx context.Context, c *fileCopy, part func(from, to *b
 			return errOutdated
 		}
 
+		defer release(from)
+
 		return c.update(func(to *bbolt.Tx) error { return part(from, to) })
 	})
 }

@@ -57,6 +57,7 @@ type writeLog struct {
 	segment types.SegmentWriter // nil before its first entry
 	first   uint64              // number of the segment's first entry
 	size    int                 // bytes of memory that the segment's changes take
+	order   int                 // the sum of [orderOf] for its entries
 
 	folded chan error // receives the result of the running fold; nil if there is none
 }
@@ -115,6 +116,7 @@ func (s *Store) writeLogged(batches []store.Batch) bool {
 	}
 
 	l.size += cap(entry) + count*changeBytes
+	l.order += orderOf(batches)
 	s.changes.Store(changes)
 
 	return true
@@ -201,16 +203,16 @@ func (s *Store) rotate() error {
 	}
 
 	changes := since(s.changes.Load(), l.first)
-	mark := l.mark
+	mark, order := l.mark, l.order
 	folded := make(chan error, 1)
 	s.changes.Store(changes)
 	l.active = 1 - l.active
 	l.segment = nil
-	l.size = 0
+	l.size, l.order = 0, 0
 	l.folded = folded
 
 	go func() {
-		folded <- s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error { return fold(tx, changes, mark) })
+		folded <- s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error { return fold(tx, changes, mark, order) })
 	}()
 
 	return nil
@@ -227,10 +229,14 @@ func (l *writeLog) awaitFold() (err error) {
 }
 
 // fold stores the changes, which are those of all entries before mark.
-func fold(tx *bbolt.Tx, changes *overlay, mark logMark) error {
+func fold(tx *bbolt.Tx, changes *overlay, mark logMark, order int) error {
 	v, err := newSnapshot(tx, changes)
 	if err != nil {
 		return err
+	}
+
+	if order > 0 {
+		v.records.FillPercent = denseFill
 	}
 
 	return errors.Join(v.fold(), putLogMark(tx, mark))
@@ -262,14 +268,14 @@ func (s *Store) foldAll(tx *bbolt.Tx) error {
 		return nil
 	}
 
-	return fold(tx, s.changes.Load(), s.log.mark)
+	return fold(tx, s.changes.Load(), s.log.mark, s.log.order)
 }
 
 // restart lets the log begin a new segment, after a commit has stored all of its changes.
 func (l *writeLog) restart() {
 	l.usable = true
 	l.segment = nil
-	l.size = 0
+	l.size, l.order = 0, 0
 }
 
 // closeLog folds the whole log and removes its files. After an error the files remain, for the next Open to

@@ -22,7 +22,7 @@ import (
 
 const (
 	pageSize    = 4096
-	denseFill   = 0.9         // share of each page that is used by records which arrive in key order
+	denseFill   = 0.95        // share of each page that is used by records which arrive in key order
 	lockTimeout = time.Second // how long to wait for another process to close the file
 )
 

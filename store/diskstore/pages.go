@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"sort"
-	"unsafe"
 
 	"github.com/segue-cluster/segue/store"
 )
@@ -40,8 +39,7 @@ func (v snapshot) checkCounts(from, to []byte) error {
 	}
 
 	// A system call for each page would cost several times as much as the scan.
-	file := unsafe.Slice((*byte)(unsafe.Add(nil, tx.DB().Info().Data)), tx.Size()) //nolint:gosec // mapped until tx ends
-	if !countsMatch(file, root, from, to, 0) {
+	if !countsMatch(mapping(tx), root, from, to, 0) {
 		return errCountDamaged
 	}
 

@@ -101,6 +101,8 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 // fails like [Store.Scan].
 func (s *Store) Verify(ctx context.Context, shard segue.ShardID, visit func(key []byte)) error {
 	return s.read(ctx, func(v snapshot) (damage error) {
+		defer release(v.records.Tx())
+
 		from, to := storedRange(shard, nil, nil)
 
 		err := v.each(from, to, func(key, sealed []byte) bool {

@@ -12,7 +12,8 @@ import (
 const (
 	minWaste   = 32 << 20 // free pages of a file that are not worth a copy
 	shrinkRest = 20       // after a copy that a commit has outdated, the store rests this many times as long
-	shrinkWait = time.Second
+	// A copy begins after shrinkWait, since the free pages may soon be used again, or the rest be deleted too.
+	shrinkWait = time.Minute
 	// A copy that has failed, for lack of space or because of damage, is tried again after shrinkRetry.
 	shrinkRetry = 10 * time.Minute
 )
@@ -106,7 +107,7 @@ func (s *Store) shrink(ctx context.Context) {
 		case err == nil:
 			return
 		case errors.Is(err, errOutdated):
-			rest = max(shrinkRest*time.Since(began), shrinkWait)
+			rest = max(shrinkRest*time.Since(began), time.Second)
 		default:
 			rest = shrinkRetry
 		}

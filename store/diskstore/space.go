@@ -83,6 +83,8 @@ func (s *Store) committed() {
 	var size int64
 
 	_ = s.db.View(func(tx *bbolt.Tx) error { // it fails only if the file is closed
+		release(tx)
+
 		size = tx.Size()
 		s.last.Store(&lastCommit{id: tx.ID(), root: uint64(tx.Cursor().Bucket().Root())})
 

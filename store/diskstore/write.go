@@ -82,6 +82,10 @@ func write(tx *bbolt.Tx, batches []store.Batch) error {
 		}
 	}
 
+	if orderOf(batches) > 0 {
+		records.FillPercent = denseFill
+	}
+
 	for _, b := range batches {
 		for _, op := range b.Ops {
 			if err := apply(records, b.Shard, op); err != nil {
@@ -91,6 +95,31 @@ func write(tx *bbolt.Tx, batches []store.Batch) error {
 	}
 
 	return nil
+}
+
+// orderOf is positive if over three quarters of the puts follow one with a lower key in their batch, as those of an arriving shard
+// do. By default bbolt leaves half of each new page free, for keys that arrive in between.
+func orderOf(batches []store.Batch) (order int) {
+	const disorder = 3
+
+	for _, b := range batches {
+		var last []byte
+
+		for _, op := range b.Ops {
+			switch {
+			case op.Kind != store.OpPut:
+				continue
+			case last != nil && bytes.Compare(last, op.Key) < 0:
+				order++
+			default:
+				order -= disorder
+			}
+
+			last = op.Key
+		}
+	}
+
+	return order
 }
 
 // fence returns the new fencing token of each shard whose token the batches raise. It fails if a batch has a stale
