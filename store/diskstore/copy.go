@@ -180,6 +180,7 @@ func (s *Store) copyFile(ctx context.Context, kept []span, size int64) (_ *fileC
 
 	c.db, err = open(c.path, Options{MaxBytes: s.maxBytes}, &c.file)
 	if err == nil {
+		c.db.NoSync, c.db.NoGrowSync = true, true
 		err = s.copyPart(ctx, c, copySettings)
 	}
 
@@ -189,6 +190,9 @@ func (s *Store) copyFile(ctx context.Context, kept []span, size int64) (_ *fileC
 
 			return err
 		})
+		if err == nil && len(kept) > 0 {
+			err = c.db.Sync() // one large sync would delay those of the log
+		}
 	}
 
 	if err != nil {
@@ -292,9 +296,11 @@ func (s *Store) adopt(c *fileCopy, changes *overlay) error {
 	}
 
 	// After damage to the last commit, a rebuild returns to the one before, which must therefore be complete too.
-	if err := c.update(func(*bbolt.Tx) error { return nil }); err != nil {
+	if err := errors.Join(c.update(func(*bbolt.Tx) error { return nil }), c.db.Sync()); err != nil {
 		return err
 	}
+
+	c.db.NoSync, c.db.NoGrowSync = false, false
 
 	if err := os.Rename(c.path, s.path); err != nil {
 		return err

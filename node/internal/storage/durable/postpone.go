@@ -13,12 +13,8 @@ import (
 // that async durability permits, and their owners would drop this node as a mirror. The deletions would also compete with the moves
 // that cause them, although a node that gives up all shards can drop the store's whole file instead.
 
-const (
-	// Deletions begin once no further one has been added for deleteAfter, or the first has waited for deleteWithin.
-	deleteAfter, deleteWithin = 3 * time.Second, 30 * time.Second
-	// Fewer processes than minEmptying are deleted faster one by one than with a new file.
-	minEmptying = 64
-)
+// Deletions begin once no further one has been added for deleteAfter, or the first has waited for deleteWithin.
+const deleteAfter, deleteWithin = 3 * time.Second, 30 * time.Second
 
 // mayPostpone reports whether a submission only deletes a copy that this node has given up.
 func (w *Writer) mayPostpone(writes []handoff.Write) bool {
@@ -97,7 +93,7 @@ func (w *Writer) gatherDeletions(ctx context.Context, stopping bool) {
 	}
 	w.mu.Unlock()
 
-	if removes < minEmptying || w.file() == nil || !w.file().HoldsLittleBesides(ctx, shards) {
+	if removes == 0 || w.file() == nil || !w.file().HoldsLittleBesides(ctx, shards) {
 		return
 	}
 
