@@ -40,8 +40,9 @@ type RolloutPolicy struct {
 	// slice that is not nil means no gates. Without AutoRollout only "answers" applies: the node
 	// then stays unready until its release has passed that gate.
 	Gates []string
-	// Bake is how long the old nodes keep mirroring after the last shard has moved, or [NoBake].
-	// Default [DefaultRolloutBake].
+	// Bake is how long the gates can still roll the release back after the last shard has moved, or
+	// [NoBake]. The rollout then completes, but the old nodes keep mirroring until they stop: for up
+	// to ten minutes after that move, or for Bake if that is longer. Default [DefaultRolloutBake].
 	Bake time.Duration
 
 	// Resources adds the gate "resources", unless Gates lists it, disables all gates or has the maximum of eight.

@@ -26,7 +26,8 @@ func rolloutFlags(f *flag.FlagSet, c *Config) {
 	f.BoolVar(&c.Rollout.RequireData, "rollout-require-data", false,
 		"wait for segue rollout resume before the last stage of --auto-rollout while the gates have judged no handler or route")
 	f.Func("rollout-bake",
-		"`time` for which old nodes mirror after the last stage of --auto-rollout; 0 disables mirrors (default 1m)", c.Rollout.setBake)
+		"`time` for which gates observe the release after the last stage of --auto-rollout; "+
+			"old nodes mirror until they stop, for up to 10m or this time if longer; 0 disables both (default 1m)", c.Rollout.setBake)
 	f.BoolVar(&c.Rollout.Traffic, "rollout-traffic", false,
 		"serve each stage's share of the clients of the service's own routes during a rollout to this release")
 	f.Func("rollout-local-paths",
