@@ -41,8 +41,10 @@
 //
 // A call takes effect at most once, however often the node retries it. [Handle.CallOnce] extends this
 // to the caller's own retries. During a rollout, rollback or abort, no acknowledged change is
-// lost and no call fails. A timer fires once. A process whose state cannot be converted stays
-// on its node and is served there.
+// lost, and calls are retried until their deadline. A call that needs a handler which its owner's
+// release lacks waits for its shard to move, and fails with [segue.ErrNotYetServed] if no rollout
+// can move it. A timer whose handler succeeds takes effect once; see [Retry] for one that fails.
+// A process whose state cannot be converted stays on its node and is served there.
 //
 // # Limitations
 //
