@@ -1,5 +1,6 @@
 // Package client calls processes through the HTTP gateway, from programs outside the cluster.
-// Its only third-party dependency is golang.org/x/sys.
+// Its third-party dependencies are golang.org/x/sys, google.golang.org/protobuf, and
+// github.com/vmihailenco/msgpack/v5 with its tagparser.
 //
 //	var placeBid = client.Method[Bid, Receipt]{Kind: "auction", Name: "bid"}
 //
