@@ -108,7 +108,8 @@ type Config struct {
 	Voters int
 	// Shards is the number of shards of a new cluster. Default: [cluster.DefaultShards].
 	Shards uint32
-	// DataDir holds the Raft log and checkpoints. Default: none; every start is a new node.
+	// DataDir holds the Raft log, the embedded store, checkpoints, retained copies and, by default,
+	// the cluster's own backups. Default: none; every start is a new node.
 	DataDir string
 	// Checkpoint makes a stopping node write its state to DataDir if no node is left to take
 	// it; the next start restores it. If other hosts remain and the drain fails, a checkpoint
