@@ -239,6 +239,14 @@ fuzz: ## run every fuzz target for FUZZ
 bench: ## run the benchmarks, with output for benchstat
 	$(GO) test -tags scenarios -run '^$$' -bench . -benchmem -count 10 $(PKG)
 
+.PHONY: bench-deploy
+bench-deploy: ## compare whole deploys of PROCESSES carts with those of Segue 0.6.0, RUNS times; needs a quiet machine
+	rm -rf dist/baseline && mkdir -p dist/baseline && git archive c5ac86af | tar -x -C dist/baseline
+	cp cmd/segue/bench/cart.go cmd/segue/bench/workload.go dist/baseline/cmd/segue/bench # both versions run the same service
+	$(GO) -C dist/baseline build -o ../segue-baseline ./cmd/segue && rm -rf dist/baseline
+	$(GO) run ./cmd/segue bench deploy --baseline dist/segue-baseline --processes $(or $(PROCESSES),200000) --runs $(or $(RUNS),5) \
+	  --json dist/deploy.json
+
 docs: ## regenerate the reference pages from the code
 	$(GO) test -tags programs -count=1 -run Reference ./test/process/docs -update
 

@@ -54,7 +54,7 @@ func small(v bench.Verb) bench.Config {
 	c.Large = 1
 	c.Kills = 1
 	c.Shards = 8
-	c.Program = os.Args[0]
+	c.Program, c.Baseline = os.Args[0], os.Args[0]
 	c.Load = 1
 	c.Peers = nil
 
@@ -87,6 +87,9 @@ func TestRun(t *testing.T) {
 			"handoff.target_killed.served.p50", "handoff.transformed.wall", "handoff.transformed.with_first_calls",
 			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls", "handoff.transformed.wall.to_baseline",
 			"handoff.transformed.paced.client.p99.to_before", "handoff.transformed.paced.sigterm.wall")},
+		{bench.Deploy, append(quantiles("deploy.rollout.client", "deploy.sigterm.client"),
+			"deploy.rollout.wall", "deploy.rollout.checks.wall", "deploy.rollout.move.wall", "deploy.rollout.stop.wall",
+			"deploy.rollout.cpu", "deploy.rollout.memory", "deploy.sigterm.stop.wall", "deploy.rollout.wall.to_baseline")},
 		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many", "mirror.async.single", "mirror.async.many"),
 			"mirror.writes.rate", "mirror.async.rate")},
 	} {
