@@ -99,7 +99,8 @@ func (f *Feed) Copy(p host.Process) (keep func()) {
 
 // Flush starts to send the copies so far.
 func (f *Feed) Flush() {
-	copies, made, bytes := f.copies, f.made, f.bytes
+	copies, made := f.copies, f.made
+	bytes := f.bytes
 	f.copies, f.made = nil, nil
 	f.bytes = 0
 
