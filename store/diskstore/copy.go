@@ -102,7 +102,8 @@ func (s *Store) WriteToCopy(ctx context.Context, batches []store.Batch) error {
 		return err
 	}
 
-	defer s.shrinker.stop()()
+	resume := s.shrinker.stop()
+	defer resume()
 
 	err := s.exclusive(ctx, func() error {
 		if s.bound == (store.Cluster{}) || s.closed {

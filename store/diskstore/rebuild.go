@@ -42,7 +42,8 @@ type Marker func(*Damage) []store.Batch
 // Rebuild replaces a file that fails with [store.ErrDamaged] by one with all of its readable records, and sets the
 // damaged file aside. It needs the disk space for both. Writes wait meanwhile. After an error the store is unchanged.
 func (s *Store) Rebuild(ctx context.Context, mark Marker) error {
-	defer s.shrinker.stop()()
+	resume := s.shrinker.stop()
+	defer resume()
 
 	return s.exclusive(ctx, func() error {
 		if s.closed || s.db.IsReadOnly() {

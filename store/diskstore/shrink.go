@@ -96,7 +96,11 @@ func (s *Store) shrink(ctx context.Context) {
 			err = s.exclusive(ctx, func() error {
 				_ = s.log.awaitFold() // a fold that succeeds outdates the copy
 
-				return s.adopt(c, s.changes.Load())
+				if err := s.adopt(c, s.changes.Load()); err != nil {
+					return err
+				}
+
+				return s.syncRename()
 			})
 
 			c.discard()
