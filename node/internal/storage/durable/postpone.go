@@ -22,11 +22,13 @@ func (w *Writer) mayPostpone(writes []handoff.Write) bool {
 }
 
 // postpone queues a job that the jobs of other home shards may overtake. A flush does not overtake it, and is postponed too.
-func (q *queue) postpone(j *job) { q.postponed = append(q.postponed, *j) }
+func (q *queue) postpone(j *job) {
+	q.postponed, q.ungathered = append(q.postponed, *j), q.ungathered || j.hasShard()
+}
 
 // postponedFor returns how long the first postponed job may still wait, at a time of the node's clock.
 func (q *queue) postponedFor(now int64) time.Duration {
-	if len(q.postponed) == 0 || slices.ContainsFunc(q.postponed, func(j job) bool { return !j.hasShard() }) {
+	if len(q.postponed) == 0 || q.flushes() {
 		return 0
 	}
 
@@ -53,27 +55,34 @@ func (q *queue) resume(now int64, selects func(*job) bool) {
 
 func (q *queue) resumeAll(now int64) { q.resume(now, func(*job) bool { return true }) }
 
-// takePostponed appends the oldest postponed job to group if it is due, unless it must follow jobs that are still in the queue.
+// takePostponed appends the oldest postponed job to group if it is due, unless it must follow jobs that are still in the queue. While a
+// flush waits, it fills the group with further ones.
 func (q *queue) takePostponed(group []job, now int64) []job {
-	if len(q.postponed) == 0 || q.postponedFor(now) > 0 {
-		return group
+	for size := 0; len(q.postponed) > 0 && q.postponedFor(now) == 0 && size < maxGroupBytes; {
+		first := q.postponed[0]
+		first.queued = now
+
+		switch {
+		case !first.hasShard() && len(q.jobs) > 0:
+			q.jobs = append(q.jobs, first)
+		case slices.ContainsFunc(q.jobs, func(j job) bool { return j.Home == first.Home }):
+			return group
+		default:
+			group, size = append(group, first), size+first.weight()
+		}
+
+		q.postponed = slices.Delete(q.postponed, 0, 1)
+		if !q.flushes() {
+			break
+		}
 	}
-
-	first := q.postponed[0]
-	first.queued = now
-
-	switch {
-	case !first.hasShard() && len(q.jobs) > 0:
-		q.jobs = append(q.jobs, first)
-	case slices.ContainsFunc(q.jobs, func(j job) bool { return j.Home == first.Home }):
-		return group
-	default:
-		group = append(group, first)
-	}
-
-	q.postponed = slices.Delete(q.postponed, 0, 1)
 
 	return group
+}
+
+// flushes reports whether a flush waits for postponed deletions.
+func (q *queue) flushes() bool {
+	return slices.ContainsFunc(q.postponed, func(j job) bool { return !j.hasShard() })
 }
 
 // gatherDeletions lets one commit make all deletions that are due, if they leave the embedded store nearly empty.
@@ -84,7 +93,9 @@ func (w *Writer) gatherDeletions(ctx context.Context, stopping bool) {
 	)
 
 	w.mu.Lock()
-	if stopping || w.queue.postponedFor(w.Lifecycle.Clock()) == 0 {
+	if w.queue.ungathered && (stopping || w.queue.postponedFor(w.Lifecycle.Clock()) == 0) {
+		w.queue.ungathered = false
+
 		for i := range w.queue.postponed {
 			if j := &w.queue.postponed[i]; j.hasShard() {
 				shards, removes = append(shards, j.Home), removes+j.Removes

@@ -30,8 +30,8 @@ func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {
 		"other shard":         {[]job{deletion(1), deletion(2), write(3, 3, 1)}, [][]uint64{{2, 0}, {1}}},
 		"same shard":          {[]job{deletion(1), deletion(2), write(2, 2, 1)}, [][]uint64{{1, 2, 0}}},
 		"quarantined process": {[]job{deletion(1), deletion(2), write(9, 2, 1)}, [][]uint64{{1, 2, 0}}},
-		"flush":               {[]job{deletion(1), deletion(2), flush}, [][]uint64{{0}, {1}, {2}}},
-		"write after a flush": {[]job{deletion(1), deletion(2), flush, write(3, 3, 1)}, [][]uint64{{3, 0}, {1}, {2}}},
+		"flush":               {[]job{deletion(1), deletion(2), flush}, [][]uint64{{0, 1, 2}}},
+		"write after a flush": {[]job{deletion(1), deletion(2), flush, write(3, 3, 1)}, [][]uint64{{3, 0, 1, 2}}},
 		"flush after a backlog": {
 			[]job{write(2, 2, maxGroupBytes), write(2, 2, maxGroupBytes), write(2, 2, 1), deletion(1), flush}, [][]uint64{{0, 3}, {1}, {2, 4}},
 		},

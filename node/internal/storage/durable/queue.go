@@ -16,6 +16,8 @@ type queue struct {
 	snapshots map[segue.Address]int // index of a snapshot without chunks
 	coverages map[segue.ShardID]int // index of a shard's coverage
 	postponed []job                 // see [queue.postpone]
+
+	ungathered bool // a deletion was postponed since the last attempt of [Writer.gatherDeletions]
 }
 
 // removalBytes is about how much memory a transaction needs to delete a process.
