@@ -32,7 +32,7 @@ func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to 
 }
 
 // withBackup is the [preflight.Wrapper] that lets one pass over the processes serve the rehearsal and the backup before a rollout.
-// A before_move hook runs between those two, and the backup must have what the hook writes.
+// If a hook runs between those two, the backup must have what the hook writes.
 func (b *Backend) withBackup(ctx context.Context, to string, rehearse func() (admin.Rehearsal, error)) (r admin.Rehearsal, err error) {
 	if b.Hooks.MayRunBeforeMove(ctx, to) {
 		return rehearse()

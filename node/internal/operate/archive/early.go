@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,10 +17,11 @@ import (
 const earlyLease = 15 * time.Second
 
 // An early backup is the one before a rollout, begun before that rollout's rehearsal. The owners feed it with the copies that they make
-// for the rehearsal. It gives way to any other backup, and displaces none.
+// for the rehearsal. It gives way to any other backup, and displaces neither a running nor a kept one.
 type early struct {
-	order Order
-	taker *holder
+	order  Order
+	taker  *holder
+	passed time.Time // when the rehearsal did
 }
 
 // DuringRehearsal runs the rehearsal of a rollout together with an early backup. If the rehearsal reports success, the next call of
@@ -49,6 +51,7 @@ func (k *Keeper) DuringRehearsal(ctx context.Context, revision segue.Revision, t
 	renewals.Wait()
 
 	if passed {
+		e.passed = time.Now()
 		k.early.Store(e)
 	} else {
 		_, _ = k.ask(ctx, e.taker.Node, &Request{Yield: true}) // otherwise its lease expires
@@ -64,11 +67,9 @@ func (k *Keeper) beginEarly(ctx context.Context, revision segue.Revision, to str
 	s := k.survey(ctx)
 
 	takers := s.takers(func(h *holder) bool { return h.Release == to })
-	if len(takers) == 0 {
+	if len(takers) == 0 || slices.ContainsFunc(s.holders, func(h holder) bool { return h.Scheduled }) {
 		return nil
 	}
-
-	k.preempt(ctx, s)
 
 	e := &early{taker: takers[0], order: Order{Key: rand.Text(), Occasion: rolloutOccasion(revision, to), Wait: true}}
 	if a, err := k.ask(ctx, e.taker.Node, &Request{Take: &e.order}); err != nil || a.Progress.Failure != "" {
@@ -81,7 +82,7 @@ func (k *Keeper) beginEarly(ctx context.Context, revision segue.Revision, to str
 // completeEarly reports whether an early backup has become the one for an occasion.
 func (k *Keeper) completeEarly(ctx context.Context, o backupfile.Occasion, progress func(uint64)) bool {
 	e := k.early.Swap(nil)
-	if e == nil || e.order.Occasion != o {
+	if e == nil || e.order.Occasion != o || time.Since(e.passed) > earlyLease {
 		return false
 	}
 

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"testing"
@@ -49,6 +50,11 @@ func (s *slowSite) add(release string, off int64) *seguetest.Node {
 
 			return struct{}{}, err
 		}),
+		node.On("hang", func(*node.Turn, *account, hang) (struct{}, error) {
+			time.Sleep(3 * time.Second) // simulated time
+
+			return struct{}{}, nil
+		}),
 		node.Query("get", func(t *node.Turn, a *account, _ get) (view, error) {
 			if release != "1.0.0" {
 				time.Sleep(50 * time.Millisecond) // simulated time
@@ -73,14 +79,23 @@ func (s *slowSite) add(release string, off int64) *seguetest.Node {
 }
 
 // start starts a rollout with the gate "answers", and calls meanwhile every few seconds of its rehearsal.
-func (s *slowSite) start(to string, meanwhile func()) (admin.Rollout, error) {
+func (s *slowSite) start(meanwhile func()) error {
 	for {
-		ro, err := s.admin().StartRollout(s.t.Context(), admin.StartRequest{To: to, RequestID: to, Gates: []string{admin.GateAnswers}})
+		_, err := s.admin().StartRollout(s.t.Context(), admin.StartRequest{To: "1.1.0", RequestID: "one", Gates: []string{admin.GateAnswers}})
 		if !errors.Is(err, segue.ErrRetry) {
-			return ro, err
+			return err
 		}
 
 		meanwhile()
+	}
+}
+
+func (s *slowSite) beginRehearsal() {
+	s.t.Helper()
+
+	ask := admin.StartRequest{To: "1.1.0", Gates: []string{admin.GateAnswers}}
+	if _, err := s.admin().StartRollout(s.t.Context(), ask); !errors.Is(err, segue.ErrRetry) || len(s.files(s.nodes...)) != 1 {
+		s.t.Fatalf("StartRollout = %v with the files %q, want a rehearsal and an incomplete backup", err, s.files(s.nodes...))
 	}
 }
 
@@ -112,7 +127,7 @@ func TestRehearsalFeedsTheBackup(t *testing.T) {
 
 		var early []int
 
-		_, err := s.start("1.1.0", sync.OnceFunc(func() {
+		err := s.start(sync.OnceFunc(func() {
 			for key := range rehearsed {
 				s.mu.Lock()
 				checked := s.checked[fmt.Sprint(key)]
@@ -145,7 +160,7 @@ func TestFedBackupHasEachMessageOnce(t *testing.T) {
 
 		paid := 0
 
-		_, err := s.start("1.1.0", func() {
+		err := s.start(func() {
 			for range 30 {
 				s.change(paid, paid+1, change{Deposit: -int64(paid + 1), Pay: []string{address(rehearsed - 1 - paid)}})
 				paid++
@@ -164,7 +179,7 @@ func TestFailedRehearsalLeavesNoBackup(t *testing.T) {
 	simulateSlow(t, func(s *slowSite) {
 		s.add("1.1.0", 1)
 
-		_, err := s.start("1.1.0", func() {})
+		err := s.start(func() {})
 		wantError(s.t, err, segue.ErrRefused, "answers")
 
 		if all, files := s.list(), s.files(s.nodes...); len(all)+len(files) > 0 || s.status().Failure != "" {
@@ -177,12 +192,7 @@ func TestFailedRehearsalLeavesNoBackup(t *testing.T) {
 func TestEarlyBackupIsGivenUpWithoutARollout(t *testing.T) {
 	simulateSlow(t, func(s *slowSite) {
 		s.add("1.1.0", 0)
-
-		ask := admin.StartRequest{To: "1.1.0", Gates: []string{admin.GateAnswers}}
-		if _, err := s.admin().StartRollout(s.t.Context(), ask); !errors.Is(err, segue.ErrRetry) || len(s.files(s.nodes...)) != 1 {
-			s.t.Fatalf("StartRollout = %v with the files %q, want a rehearsal and an incomplete backup", err, s.files(s.nodes...))
-		}
-
+		s.beginRehearsal()
 		s.Advance(time.Minute)
 
 		if files := s.files(s.nodes...); len(files) > 0 {
@@ -191,9 +201,75 @@ func TestEarlyBackupIsGivenUpWithoutARollout(t *testing.T) {
 
 		s.change(0, rehearsed, change{Deposit: 1})
 
-		_, err := s.start("1.1.0", func() {})
+		err := s.start(func() {})
 		must(s.t, err)
 		s.restoreBackup()
 		s.want(0, rehearsed, view{Balance: 101})
 	})
+}
+
+// The node that takes the early backup runs the release that is being tested.
+func TestCrashInARehearsalHoldsNoMessageBack(t *testing.T) {
+	simulateSlow(t, func(s *slowSite) {
+		s.add("1.0.0", 0)
+		s.add("1.0.0", 0)
+		s.Advance(time.Minute)
+
+		n := s.add("1.1.0", 0)
+		s.beginRehearsal()
+		s.Kill(n)
+		s.change(0, 1, change{Deposit: -5, Pay: []string{address(1)}})
+		s.Advance(2 * time.Second)
+		s.want(1, 2, view{Balance: 105})
+	})
+}
+
+// The payer is in the early backup already. The message passes the barrier because its receiver is busy, so that backup must not count.
+func TestMessageThatPassesEndsTheEarlyBackup(t *testing.T) {
+	simulateSlow(t, func(s *slowSite) {
+		s.add("1.1.0", 0)
+		s.beginRehearsal()
+
+		const payer = 0
+
+		var busy sync.WaitGroup
+
+		s.change(payer, payer+1, change{Pay: []string{address(payer)}}) // makes sure that it is copied
+		s.Advance(100 * time.Millisecond)
+		busy.Go(func() { _, _ = node.Call[struct{}](s.t.Context(), s.nodes[0].Node, address(rehearsed), hang{}) })
+		s.Advance(100 * time.Millisecond)
+		s.change(payer, payer+1, change{Deposit: -5, Pay: []string{address(rehearsed)}})
+		busy.Wait()
+
+		err := s.start(func() {})
+		must(s.t, err)
+		s.restoreBackup()
+		s.want(payer, payer+1, view{Balance: 95})
+		s.want(rehearsed, rehearsed+1, view{Balance: 5})
+	})
+}
+
+func TestOperatorsBackupDoesNotWaitForARehearsal(t *testing.T) {
+	for name, through := range map[string]int{"an old node": 0, "the node of the early backup": 1} {
+		t.Run(name, func(t *testing.T) {
+			simulateSlow(t, func(s *slowSite) {
+				s.add("1.1.0", 0)
+				s.beginRehearsal()
+
+				began := time.Now()
+
+				_, err := s.nodes[through].Admin().Backup(s.t.Context(), io.Discard, nil)
+				if took := time.Since(began); err != nil || took > 3*time.Second {
+					s.t.Errorf("the backup took %v of simulated time, %v", took, err)
+				}
+
+				err = s.start(func() {})
+				must(s.t, err)
+
+				if all := s.list(); len(all) != 1 || all[0].Processes != rehearsed {
+					s.t.Errorf("backups = %+v, want a whole one before the rollout", all)
+				}
+			})
+		})
+	}
 }

@@ -113,8 +113,8 @@ func (k *Keeper) try(
 	s := k.survey(ctx)
 
 	if candidates := takers(s); len(candidates) > 0 {
-		if o.Occasion.Reason != string(admin.Scheduled) {
-			k.preempt(ctx, s)
+		for _, h := range s.where(func(h *holder) bool { return h.Scheduled && o.Occasion.Reason != string(admin.Scheduled) }) {
+			_, _ = k.ask(ctx, h.Node, &Request{Yield: true}) // otherwise the order waits for that backup
 		}
 
 		first := candidates[max(slices.IndexFunc(candidates, func(h *holder) bool { return h.Node != failed }), 0)]
@@ -127,13 +127,6 @@ func (k *Keeper) try(
 	}
 
 	return Progress{}, taker
-}
-
-// preempt ends the backups that give way to others.
-func (k *Keeper) preempt(ctx context.Context, s *survey) {
-	for _, h := range s.where(func(h *holder) bool { return h.Scheduled }) {
-		_, _ = k.ask(ctx, h.Node, &Request{Yield: true}) // otherwise the next order waits for that backup
-	}
 }
 
 // await repeats an order until it has an outcome.

@@ -184,6 +184,14 @@ func (k *Keeper) write(ctx context.Context, t *task) error {
 		defer k.yielding.CompareAndSwap(&cancel, nil)
 	}
 
+	watcher.Go(func() {
+		select {
+		case <-job.Until: // a rollout now waits for it
+			k.yielding.CompareAndSwap(&cancel, nil)
+		case <-ctx.Done():
+		}
+	})
+
 	rules := k.retention(k.survey(ctx))
 
 	err := k.Backups.Take(ctx, job, func(ctx context.Context, h backupfile.Header) (_ *backupfile.Writer, err error) {

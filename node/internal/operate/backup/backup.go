@@ -118,6 +118,10 @@ func (s *Service) attempt(ctx context.Context, job *Job, open Opener) error {
 	claimed := func() bool {
 		if current := s.current.Load(); current != nil {
 			other = current.cut.backup
+
+			if current.job.Waits() && !job.Waits() {
+				current.fail(errDisplaced)
+			}
 		}
 
 		return s.current.CompareAndSwap(nil, r)
@@ -160,7 +164,7 @@ func (r *run) prepare() (header backupfile.Header, err error) {
 		r.job.Expected.Store(header.Expected)
 	}
 
-	r.cut, r.shards = newCut(s, header.ID), make([]shardRun, s.Cluster.Shards())
+	r.cut, r.shards = newCut(s, header.ID, r.job), make([]shardRun, s.Cluster.Shards())
 	r.scope, err = newSelection(&header.Scope, s.Names)
 
 	return header, err

@@ -15,22 +15,29 @@ import (
 const (
 	// HoldLease is how long a barrier stays up after the coordinator last renewed it.
 	HoldLease = 10 * time.Second
+	// A message waits for weakPatience at a weak barrier.
+	weakPatience = time.Second
 	// MaxCopied bounds the cache of processes that are known to be copied.
 	maxCopied = 1 << 16
 	// MaxUnsettled bounds the deliveries that a [HoldResponse] names.
 	maxUnsettled = 256
 )
 
+var errDisplaced = fmt.Errorf("another backup was more urgent: %w", segue.ErrRefused)
+
 // A HoldRequest raises, renews or lowers the barrier of a node. It is part of the wire format.
 type HoldRequest struct {
 	Backup string `msgpack:"b"`
 	End    bool   `msgpack:"e"`
+	// Weak is set while a [Job] waits for a [Feed]. Its barrier then gives way to any other backup, and to a message that it would delay
+	// for long, because the coordinator's release is still being tested. Segue 0.6.0 refuses the field.
+	Weak bool `msgpack:"w,omitempty"`
 }
 
 // A HoldResponse describes the message deliveries that began before the node's [Barrier] was raised. It is part of
 // the wire format.
 type HoldResponse struct {
-	// Bypassed is set if this request raised the barrier, and the node has delivered messages before.
+	// Bypassed is set if this request raised the barrier and the node has delivered messages before, or if a weak barrier has given way.
 	Bypassed bool `msgpack:"b"`
 	// Unsettled has the sender and then the receiver of each delivery that began before the barrier and is still in
 	// progress.
@@ -53,6 +60,7 @@ type Barrier struct {
 	current   *hold
 	inFlight  map[delivery]int
 	delivered bool
+	displaced string // the last backup whose weak barrier has given way to another
 }
 
 // A hold is the barrier of one backup.
@@ -61,6 +69,8 @@ type hold struct {
 	coordinator segue.NodeID
 	until       time.Time
 	copied      map[segue.Address]bool
+	weak        bool
+	bypassed    bool
 	fed, sated  atomic.Bool // the backup has begun, and has ceased, to accept a [Feed]
 }
 
@@ -104,7 +114,7 @@ func (b *Barrier) begin(from, to segue.Address) (d delivery, copied bool) {
 	b.inFlight[d]++
 	b.delivered = true
 
-	return d, d.under == nil || (d.under.copied[from] && d.under.copied[to])
+	return d, d.under == nil || d.under.bypassed || (d.under.copied[from] && d.under.copied[to])
 }
 
 func (b *Barrier) end(d delivery) {
@@ -118,18 +128,31 @@ func (b *Barrier) end(d delivery) {
 }
 
 func (b *Barrier) awaitCopies(ctx context.Context, d delivery) error {
-	ctx, cancel := context.WithTimeout(ctx, HoldLease)
+	h, patience := d.under, HoldLease
+
+	b.mu.Lock()
+	if h.weak {
+		patience = weakPatience
+	}
+	b.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
-	h := d.under
-
 	q := &CopyRequest{Backup: h.backup, Processes: []string{d.from.String(), d.to.String()}}
-	if _, err := ask(ctx, b.Peers, h.coordinator, &Request{Copy: q}); err != nil {
-		return err
-	}
+	_, err := ask(ctx, b.Peers, h.coordinator, &Request{Copy: q})
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
+	switch {
+	case err != nil && h.weak && h == b.current:
+		h.bypassed = true
+
+		return nil
+	case err != nil:
+		return err
+	}
 
 	if len(h.copied) >= maxCopied {
 		clear(h.copied)
@@ -144,7 +167,13 @@ func (b *Barrier) hold(coordinator segue.NodeID, q *HoldRequest) (a HoldResponse
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
+	if h := b.active(); h != nil && h.weak && h.backup != q.Backup && !q.Weak && !q.End {
+		b.current, b.displaced = nil, h.backup
+	}
+
 	switch h := b.active(); {
+	case q.Backup == b.displaced && q.Backup != "":
+		return a, errDisplaced
 	case h != nil && h.backup != q.Backup:
 		return a, running(h.backup)
 	case q.End:
@@ -156,7 +185,8 @@ func (b *Barrier) hold(coordinator segue.NodeID, q *HoldRequest) (a HoldResponse
 		a.Bypassed = b.delivered
 	}
 
-	b.current.until = time.Now().Add(HoldLease)
+	b.current.until, b.current.weak = time.Now().Add(HoldLease), q.Weak
+	a.Bypassed = a.Bypassed || b.current.bypassed
 
 	for d := range b.inFlight {
 		switch {

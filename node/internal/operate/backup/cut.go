@@ -26,6 +26,7 @@ const (
 type cut struct {
 	svc    *Service
 	backup string
+	job    *Job                           // nil for an operator's backup
 	nodes  map[segue.NodeID]*barrierState // used by one goroutine at a time
 	raised bool                           // all barriers were up at once; copying may have begun
 
@@ -43,9 +44,9 @@ type barrierState struct {
 	err     error // the last request's error
 }
 
-func newCut(s *Service, backup string) *cut {
+func newCut(s *Service, backup string, job *Job) *cut {
 	return &cut{
-		svc: s, backup: backup, nodes: map[segue.NodeID]*barrierState{},
+		svc: s, backup: backup, job: job, nodes: map[segue.NodeID]*barrierState{},
 		unsettled: func(segue.Address) bool { return true }, truncated: true, changed: make(chan struct{}),
 	}
 }
@@ -136,7 +137,7 @@ func (c *cut) renew(ctx context.Context) (missing, fatal error) {
 
 	for node, n := range c.nodes {
 		switch {
-		case errors.Is(n.err, segue.ErrRefused), isRunning(n.err):
+		case errors.Is(n.err, segue.ErrRefused), errors.Is(n.err, segue.ErrBadRequest), isRunning(n.err):
 			return nil, n.err
 		case c.raised && ((n.err == nil && n.answer.Bypassed) || time.Since(n.renewed) > HoldLease):
 			return nil, fmt.Errorf("node %s was out of contact and may have delivered messages that the backup lacks; run it again: %w",
@@ -153,7 +154,7 @@ func (c *cut) ask(ctx context.Context, node segue.NodeID, end bool) (*Response, 
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 
-	return ask(ctx, c.svc.Peers, node, &Request{Hold: &HoldRequest{Backup: c.backup, End: end}})
+	return ask(ctx, c.svc.Peers, node, &Request{Hold: &HoldRequest{Backup: c.backup, End: end, Weak: !end && c.job.Waits()}})
 }
 
 // publish tells waiting copies which processes take part in deliveries that began before the backup.

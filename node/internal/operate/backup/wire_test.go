@@ -29,6 +29,10 @@ func TestWireFormat(t *testing.T) {
 	})
 	wiretest.Message(t, "save", &backup.Request{Save: []string{"a/1"}})
 	wiretest.Message(t, "saved", &backup.Response{Saved: []operator.BackupReply{{Saved: saved}}})
+	wiretest.Message(t, "hold_weak", &backup.Request{Hold: &backup.HoldRequest{Backup: "B", Weak: true}})
+	wiretest.Message(t, "feed", &backup.Request{Feed: &backup.FeedRequest{
+		Backup: "B", Copies: []backup.FedCopy{{Process: "a/1", Condition: backupfile.Served, Record: []byte("record"), Age: 1}},
+	}})
 	wiretest.Message(t, "query", &operator.BackupQuery{Delivered: ids, Staging: true})
 	wiretest.Message(t, "reply", &operator.BackupReply{Saved: saved, Outbox: true, Delivered: ids, Staging: operator.Staging{Backup: "B", Committed: true}})
 	wiretest.Message(t, "step", &operator.RestoreStep{Action: operator.Release, Backup: "B", Saved: saved})

@@ -290,10 +290,10 @@ func TestYoungerNodeAwaitsTheProfileOfAnOlderOne(t *testing.T) {
 	w := newWorld(3).join("2").named("older").join("2").named("younger")
 	w.Table.Profiles = nil
 
-	for joined, want := range map[time.Duration]autorollout.Action{time.Second: autorollout.Wait, 5 * time.Second: autorollout.Start} {
-		w.Unchanged = joined
+	for seconds, want := range map[int]autorollout.Action{1: autorollout.Wait, 5: autorollout.Start} {
+		w.Unchanged = time.Duration(seconds) * time.Second
 		if d := autorollout.Decide(&w.View); d.Action != want {
-			t.Errorf("%v after the join: %+v, want action %v", joined, d, want)
+			t.Errorf("%v after the join: %+v, want action %v", w.Unchanged, d, want)
 		}
 	}
 }

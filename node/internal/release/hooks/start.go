@@ -79,10 +79,12 @@ func (s *Service) offerOf(ctx context.Context, release string) (Offer, error) {
 	return Offer{}, nil
 }
 
-// MayRunBeforeMove reports whether a release has a before_move hook, or has not said so.
+// MayRunBeforeMove reports whether [Service.Prepare] may wait for a hook: one that is due already, or the release's before_move.
 func (s *Service) MayRunBeforeMove(ctx context.Context, release string) bool {
 	offer, err := s.offerOf(ctx, release)
 	_, has := offer[admin.BeforeMove]
+
+	s.Cluster.Table(func(t *ownership.Table) { has = has || Busy(t) != "" })
 
 	return has || err != nil
 }
