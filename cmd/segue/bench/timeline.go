@@ -31,9 +31,9 @@ const phasePoll = 50 * time.Millisecond
 
 // A timeline divides the time of a deploy, and the client's latencies, among its phases.
 type timeline struct {
-	bench *bench
 	*production
 
+	bench    *bench
 	profiled []*process
 	profiles int
 
