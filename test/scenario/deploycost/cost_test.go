@@ -24,6 +24,8 @@ const (
 	cartBytes = 4 << 10 // large enough that envelopes do not count
 	shards    = 9
 	maxSyncs  = 12 // for each shard, on all nodes together; how many writes share a sync depends on their timing
+
+	postponed = 5 * time.Second // by then, nodes have begun to delete the shards that have moved
 )
 
 var encodes, sentBytes, conversions, decodes atomic.Int64
@@ -124,6 +126,7 @@ func prepare(t *testing.T, level node.Durability) (*seguetest.Cluster, []*seguet
 	startThree(t, c, "2.0.0", level, schema.MustDefine[cart[amount]]("cart", 2, step, schema.Was[cart[int64]](1)))
 	c.Advance(time.Minute) // until the checks of the new release and of the written states are over
 	awaitMirrors(t, c, "1.0.0")
+	c.Advance(postponed)
 
 	return c, old
 }

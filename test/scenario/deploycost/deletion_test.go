@@ -31,7 +31,7 @@ func TestSlowDeletionsDropNoMirror(t *testing.T) {
 		defer stop()
 
 		c.Rollout("2.0.0")
-		c.Advance(shards * perShard)
+		c.Advance(postponed + shards*perShard)
 		awaitMirrors(t, c, "2.0.0")
 
 		if got := deletions.Load(); got < 2*shards {
