@@ -98,6 +98,7 @@ func (t *timeline) followRollout(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
+		case current == phaseChecks: // the first stage may have moved between two polls
 		case ro.Phase == admin.Completed:
 			return nil
 		case ro.Phase.Ended():
