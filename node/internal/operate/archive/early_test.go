@@ -250,6 +250,8 @@ func TestMessageThatPassesEndsTheEarlyBackup(t *testing.T) {
 }
 
 func TestOperatorsBackupDoesNotWaitForARehearsal(t *testing.T) {
+	t.Parallel()
+
 	for name, through := range map[string]int{"an old node": 0, "the node of the early backup": 1} {
 		t.Run(name, func(t *testing.T) {
 			simulateSlow(t, func(s *slowSite) {
