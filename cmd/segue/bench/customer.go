@@ -1,14 +1,14 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"sync/atomic"
+
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // A customer calls carts over HTTP, through the gateways of the nodes that a load balancer would choose.
@@ -38,27 +38,12 @@ func callCart[R, M any](ctx context.Context, c *customer, cart int, handler stri
 	nodes := *c.through.Load()
 	url := fmt.Sprintf("http://%s/v1/call/%s/%s", nodes[rand.IntN(len(nodes))].addrs.Gateway, addressIn(carts, cart), handler)
 
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	response, err := fleet.Post(ctx, c.http, url, string(body))
 	if err != nil {
 		return reply, err
 	}
 
-	response, err := c.http.Do(request)
-	if err != nil {
-		return reply, err
-	}
-	defer response.Body.Close()
-
-	body, err = io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s: %s", url, response.Status, body)
-	}
-
-	if err != nil {
-		return reply, err
-	}
-
-	return reply, json.Unmarshal(body, &reply)
+	return reply, json.Unmarshal(response.Body, &reply)
 }
 
 // fill creates all carts.
