@@ -193,7 +193,7 @@ func TestFreedSpaceReturnsToTheDisk(t *testing.T) {
 
 		for range 2 * shrinkWait / time.Second {
 			s.steps(1)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated time, in which shrinkWait passes
 		}
 
 		if s.Size() > 1<<20 {

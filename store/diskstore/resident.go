@@ -13,7 +13,7 @@ const maxResident = 8 << 20
 // mapping returns the file as bbolt has mapped it, until tx ends. It must not be used for a read-only file, which [inspect] has not
 // checked: the mapping of a truncated file is shorter than tx.Size.
 func mapping(tx *bbolt.Tx) []byte {
-	return unsafe.Slice((*byte)(unsafe.Add(nil, tx.DB().Info().Data)), tx.Size()) //nolint:gosec // see above
+	return unsafe.Slice((*byte)(unsafe.Add(nil, tx.DB().Info().Data)), tx.Size()) //nolint:gosec // the mapping covers tx.Size
 }
 
 // release removes the pages that earlier transactions have read from this program's resident memory. They stay in the page cache.
