@@ -34,7 +34,7 @@
 // The remaining names are for nodes and tools:
 //
 //   - Describe versions: [Schema], [History], [Shape], [ShapeFor], [ParseShape], [Fingerprint],
-//     [ParseFingerprint], [Undeclared], [Dropped], [Validates].
+//     [ParseFingerprint], [Undeclared], [Dropped], [Narrows], [Validates].
 //   - Compare releases: [NewRegistry], [Manifest], [Compare], [PlanFor], [Plan].
 //   - Convert and compare values: [Codec], [Mover], [Memo], [Residue], [Rebuild], [Survives], [Difference], [Mismatches].
 //

@@ -61,22 +61,20 @@ func StepsOf(all *schema.Registry) Steps {
 
 		oldest.Head, oldest.Fingerprints = oldest.Oldest, oldest.Fingerprints[:1]
 		oldest.Exits = nil
-		steps[name] = latestOf(s.Plan(oldest).Up)
+		steps[name] = latestOf(s, s.Plan(oldest).Up)
 	}
 
 	return steps
 }
 
-func latestOf(up schema.Path) (l Latest) {
+func latestOf(s schema.Schema, up schema.Path) (l Latest) {
 	for _, hop := range up {
-		for _, op := range hop.Ops {
-			if op.Loss.In(schema.Down) {
-				l.Added = hop.To
-			}
+		if slices.ContainsFunc(hop.Ops, func(op schema.OpDoc) bool { return op.Loss.In(schema.Down) }) {
+			l.Added = hop.To
+		}
 
-			if op.Loss.In(schema.Up) {
-				l.Dropped = hop.To
-			}
+		if schema.Narrows(s, hop.From) {
+			l.Dropped = hop.To
 		}
 	}
 

@@ -31,6 +31,8 @@ func offering(t *testing.T, schemas ...schema.Schema) *contract.Contract {
 	return contract.New("1.0.0", map[string]schema.Version{"cart.add": 0}, all.Manifests(), contract.StepsOf(all))
 }
 
+func same(n int) (int, error) { return n, nil }
+
 func TestGapsFollowTheSteps(t *testing.T) {
 	t.Parallel()
 
@@ -39,6 +41,8 @@ func TestGapsFollowTheSteps(t *testing.T) {
 	for _, name := range []string{"cart.add", "cart.add.reply"} {
 		first, added := schema.MustDefine[one](name, 1), schema.MustDefine[two](name, 2, add)
 		dropped := schema.MustDefine[replaced](name, 3, add, schema.Lens(2, "Drop.", schema.Drop("Name", "")))
+		guarded := schema.MustDefine[two](name, 2, schema.Lens(1, "Add.", schema.Add("Amount", 0), schema.Convert("Amount", same, same)))
+		converted := schema.MustDefine[two](name, 3, add, schema.Lens(2, "Convert.", schema.Convert("Amount", same, same)))
 		fields := contract.Gap{name: contract.Fields}
 
 		for edit, c := range map[string]struct {
@@ -48,6 +52,8 @@ func TestGapsFollowTheSteps(t *testing.T) {
 			"none":          {offering(t, added), offering(t, added), nil, nil},
 			"rename":        {offering(t, first), offering(t, schema.MustDefine[renamed](name, 2, schema.Lens(1, "Rename.", schema.Rename("Name", "Title")))), nil, nil},
 			"add":           {offering(t, first), offering(t, added), fields, nil},
+			"add and guard": {offering(t, first), offering(t, guarded), fields, nil},
+			"convert":       {offering(t, added), offering(t, converted), fields, fields},
 			"drop":          {offering(t, added), offering(t, dropped), nil, fields},
 			"add and drop":  {offering(t, first), offering(t, dropped), fields, fields},
 			"first content": {offering(t), offering(t, first), fields, nil},
