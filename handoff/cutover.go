@@ -157,7 +157,7 @@ func (x *session) overdue() string {
 	return why
 }
 
-// yieldIfBlocked lets the next session with the same target begin, if this one only waits for running turns. Their calls may be
+// yieldIfBlocked lets the next session of the same class begin, if this one only waits for running turns. Their calls may be
 // waiting for the shards of that session.
 func (x *session) yieldIfBlocked() {
 	x.mu.Lock()

@@ -17,6 +17,7 @@ type cutoverQueue struct {
 
 	// The session's lock guards these fields.
 	ready     []segue.ShardID // shards whose cutovers may begin
+	promoted  int             // how many of the first ready shards have calls waiting
 	postponed []Effect        // processes whose cutover was postponed
 }
 
@@ -36,4 +37,13 @@ func (q *cutoverQueue) takePostponed() {
 func (q *cutoverQueue) takeReady() {
 	q.shard = q.ready[0]
 	q.ready, q.uncommitted = q.ready[1:], append(q.uncommitted, q.shard)
+	q.promoted = max(q.promoted-1, 0)
+}
+
+// promote moves a ready shard behind those that were promoted before it.
+func (q *cutoverQueue) promote(shard segue.ShardID) {
+	if i := slices.Index(q.ready, shard); i >= q.promoted {
+		q.ready = slices.Insert(slices.Delete(q.ready, i, i+1), q.promoted, shard)
+		q.promoted++
+	}
 }

@@ -108,7 +108,7 @@ type Driver struct {
 	mu        sync.Mutex // guards the fields below
 	applied   uint64
 	advanced  chan struct{} // closed when applied grows
-	sessions  map[segue.NodeID]*session
+	sessions  map[sessionClass]*session
 	served    map[*stream]bool  // incoming streams, and the outgoing streams of pairings
 	greetings map[greeting]bool // the HELLO frames that are being served
 	lastID    segue.SessionID
@@ -143,6 +143,8 @@ type slot struct {
 	reporting  *Replica        // the replica whose losses are being recorded, or nil
 	opening    segue.SessionID // the last pairing that this node, as its standby, proposed to open
 	ending     segue.SessionID // the session that created the last mirror that outOfSync proposed to end
+
+	expeditedAt time.Time // see [Driver.Expedite]
 }
 
 // backoff delays the retry of a failed session with the same peer.
@@ -178,7 +180,7 @@ func NewDriver(cfg Config) (*Driver, error) {
 	cfg = cfg.withDefaults()
 	d := &Driver{
 		cfg: cfg, wake: make(chan struct{}, 1), effects: sync.Pool{New: func() any { return new(Effects) }},
-		advanced: make(chan struct{}), sessions: map[segue.NodeID]*session{}, served: map[*stream]bool{},
+		advanced: make(chan struct{}), sessions: map[sessionClass]*session{}, served: map[*stream]bool{},
 		greetings: map[greeting]bool{},
 	}
 

@@ -11,7 +11,7 @@ import (
 const planInterval = 100 * time.Millisecond // how often the planner runs without being woken
 
 // plan opens sessions for the shards that should be elsewhere, until ctx is
-// done. At most one session per target is at work.
+// done. At most one session per [sessionClass] is at work.
 func (d *Driver) plan(ctx context.Context) {
 	tick := time.NewTicker(planInterval)
 	defer tick.Stop()
@@ -54,7 +54,11 @@ type sessionKey struct {
 	pair    bool
 	standby bool // the pairing replaces a mirror
 	park    bool
+
+	expedited bool // calls wait for the shards
 }
+
+func (k sessionKey) class() sessionClass { return sessionClass{to: k.to.Node, expedited: k.expedited} }
 
 // sessionKeyOf returns the session that a shard needs, and whether it may begin now. The caller holds the shard's
 // lock.
@@ -95,6 +99,7 @@ func (d *Driver) openSessions() {
 		last = max(last, v.LastSession, segue.SessionID(v.Index))
 
 		if w, ok := d.sessionKeyOf(s, now); ok {
+			w.expedited = s.expedited(now)
 			plan := ready[w]
 			plan.add(d, s, w)
 			ready[w] = plan
@@ -107,12 +112,13 @@ func (d *Driver) openSessions() {
 			continue
 		}
 
-		if w.pair && (ready[sessionKey{to: w.to}].selected > 0 || ready[sessionKey{to: w.to, bake: true}].selected > 0) {
+		move, baked := sessionKey{to: w.to, expedited: w.expedited}, sessionKey{to: w.to, expedited: w.expedited, bake: true}
+		if w.pair && (ready[move].selected > 0 || ready[baked].selected > 0) {
 			continue // moves take priority over pairings
 		}
 
 		d.mu.Lock()
-		_, busy := d.sessions[w.to.Node]
+		_, busy := d.sessions[w.class()]
 		// The ID exceeds the log index and all earlier sessions of these shards, and is unique on this node.
 		d.lastID = max(d.lastID, last) + 1
 		id := d.lastID

@@ -24,6 +24,7 @@ type session struct {
 	d      *Driver
 	id     segue.SessionID
 	to     Peer
+	class  sessionClass
 	shards []segue.ShardID // the shards that the session covers
 	bakes  bool            // the source stays as the mirror after the commit
 	pairs  bool            // the session is a pairing, so the owner does not change
@@ -41,7 +42,7 @@ type session struct {
 	onStage func(next Role, done Progress, failed error)
 
 	queue cutoverQueue
-	freed bool // another session with the same target may begin; only [session.follow] uses it
+	freed bool // another session of the same class may begin; only [session.follow] uses it
 
 	mu          sync.Mutex // guards the fields below
 	commits     []ShardTally
@@ -78,7 +79,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 	x := &session{
 		d: d, id: id, to: w.to, bakes: w.bake, pairs: w.pair, wake: make(chan struct{}, 1), open: map[segue.ShardID]bool{},
 		started: map[segue.Address]inFlight{}, pace: pacer{most: d.cfg.Window, budget: d.cfg.LatencyBudget}, standby: w.standby,
-		blocks: blockState{flights: map[blockKey]*blockFlight{}, cost: firstPackCost},
+		blocks: blockState{flights: map[blockKey]*blockFlight{}, cost: firstPackCost}, class: w.class(),
 	}
 	x.pace.fire = x.fired
 	x.stream = newStream(x, farEnd{d: d, peer: w.to, session: id})
@@ -117,7 +118,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 	x.stream.far.shards = x.shards
 
 	d.mu.Lock()
-	d.sessions[w.to.Node] = x
+	d.sessions[x.class] = x
 
 	if w.pair {
 		d.served[x.stream] = true
@@ -420,11 +421,11 @@ func (x *session) unregister() {
 	}
 }
 
-// free lets another session with the same target begin.
+// free lets another session of the same class begin.
 func (x *session) free() {
 	x.d.mu.Lock()
-	if x.d.sessions[x.to.Node] == x {
-		delete(x.d.sessions, x.to.Node)
+	if x.d.sessions[x.class] == x {
+		delete(x.d.sessions, x.class)
 	}
 	x.d.mu.Unlock()
 

@@ -129,8 +129,11 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 		Mux:     &peer.Mux{},
 	}
 
+	expediter := ahead.NewExpediter(peers, s.Lifecycle.Driver)
+	ahead.OpExpedite.Handle(s.Mux, expediter.Serve)
+
 	s.Contracts = &peer.Contracts{Own: cfg.Contract()}
-	s.Ahead = ahead.NewMover(cl, s.Contracts, cfg.Clock, cfg.Log, s.Metrics.CountDroppedFields)
+	s.Ahead = ahead.NewMover(cl, s.Contracts, expediter, cfg.Clock, cfg.Log, s.Metrics.CountDroppedFields)
 	s.Images.Drop = s.Ahead.Drop
 	s.Pending.Memory = s.Memory.Requests
 
@@ -140,6 +143,7 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 	s.AddLoop(s.Catalogs.Run)
 	s.AddLoop(s.Ahead.Follow)
 	s.AddLoop(s.Ahead.Run)
+	s.AddLoop(expediter.Run)
 	s.AddLoop((&major.Recorder{Consent: consent, Own: cfg.Registry.Manifests(), ManifestsOf: peers.KnownManifests, Log: cfg.Log}).Run)
 
 	if s.Kinds.WantsMirrors() {

@@ -51,7 +51,7 @@ func (m *Mover) AdmitTurn(shard segue.ShardID, addr segue.Address, h *kind.Handl
 		return nil
 	}
 
-	m.request(&c, p, shard)
+	m.request(&c, p, shard, route.Owner)
 
 	return fmt.Errorf("%s waits for its shard to move to release %s: %w", h.FullName, v.to, segue.ErrRetry)
 }

@@ -29,6 +29,7 @@ type Mover struct {
 
 	cluster   *cluster.Cluster
 	contracts *peer.Contracts
+	expediter *Expediter
 	clock     func() int64
 	log       *slog.Logger
 	count     func(name string)
@@ -55,9 +56,11 @@ type view struct {
 }
 
 // NewMover returns a mover. It calls count with the name of each message or reply that loses a value.
-func NewMover(c *cluster.Cluster, contracts *peer.Contracts, clock func() int64, log *slog.Logger, count func(name string)) *Mover {
+func NewMover(
+	c *cluster.Cluster, contracts *peer.Contracts, e *Expediter, clock func() int64, log *slog.Logger, count func(name string),
+) *Mover {
 	m := &Mover{
-		cluster: c, contracts: contracts, clock: clock, log: log, count: count,
+		cluster: c, contracts: contracts, expediter: e, clock: clock, log: log, count: count,
 		wake: make(chan struct{}, 1), wanted: map[segue.ShardID]segue.Revision{},
 	}
 	m.view.Store(&view{})
@@ -115,7 +118,7 @@ func (m *Mover) Need(ctx context.Context, shard segue.ShardID, owner segue.NodeI
 		})
 	}
 
-	m.request(&c, p, shard)
+	m.request(&c, p, shard, owner)
 
 	return p
 }
@@ -134,8 +137,12 @@ func (m *Mover) prospect(release string, shard segue.ShardID, owner segue.NodeID
 	return c, p
 }
 
-// request asks for a shard, if its prospect requires that.
-func (m *Mover) request(c *course, p Prospect, shard segue.ShardID) {
+// request asks the leader to assign a shard, or its owner to move it soon, as its prospect requires.
+func (m *Mover) request(c *course, p Prospect, shard segue.ShardID, owner segue.NodeID) {
+	if p == Assigned || p == Moving {
+		m.expediter.await(shard, owner)
+	}
+
 	if p != Wanted {
 		return
 	}

@@ -49,7 +49,8 @@ const (
 	MethodUse                           // report whether it has clients, and which handlers it has called
 	MethodTestify                       // try to reach a third node, and report its own health
 
-	MethodTwin    // return its copy of a process whose record is damaged at the sender
-	MethodArchive // list, read or take the cluster's own backups
+	MethodTwin     // return its copy of a process whose record is damaged at the sender
+	MethodArchive  // list, read or take the cluster's own backups
+	MethodExpedite // move some shards before the others, because calls wait for them
 	endOfMethods
 )
