@@ -167,3 +167,27 @@ func TestOutagesExcuseOneCrashOfEachNodeEach(t *testing.T) {
 		}
 	}
 }
+
+func TestMostCrashesCountsNodesThatHaveNotReturned(t *testing.T) {
+	t.Parallel()
+
+	members := []member{{Name: "a", Release: "1.0.0"}, {Name: "b", Release: "1.0.0"}, {Name: "new", Release: "1.1.0"}}
+	up := &TurnsResponse{}
+
+	for name, tt := range map[string]struct {
+		recorded map[string]int
+		readings []*TurnsResponse
+		want     int
+	}{
+		"none has crashed":       {nil, []*TurnsResponse{up, up, up}, 0},
+		"all have returned":      {map[string]int{"a": 2, "b": 1}, []*TurnsResponse{up, up, up}, 2},
+		"one is down":            {nil, []*TurnsResponse{up, nil, up}, 1},
+		"both are down again":    {map[string]int{"a": 1, "b": 1}, []*TurnsResponse{nil, nil, up}, 2},
+		"one with fewer is down": {map[string]int{"a": 3, "b": 1}, []*TurnsResponse{up, nil, up}, 3},
+		"a new node is down":     {nil, []*TurnsResponse{up, up, nil}, 0},
+	} {
+		if got := mostCrashes("1.0.0", tt.recorded, members, tt.readings); got != tt.want {
+			t.Errorf("%s: %d crashes, want %d", name, got, tt.want)
+		}
+	}
+}
