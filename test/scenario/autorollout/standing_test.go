@@ -293,6 +293,31 @@ func TestCrashOfAllNodesIsNotBlamedOnTheNewRelease(t *testing.T) {
 	})
 }
 
+func TestOutagesStayExcusedWhenTheOldNodeIsReplaced(t *testing.T) {
+	onSite(t, onDisk, func(s *site) {
+		cfg := good("1.1.0")
+		cfg.Rollout.Bake = 2 * time.Minute
+		start := func() []*testcluster.Node {
+			return []*testcluster.Node{s.launch("a", cfg), s.launch("b", cfg), s.launch("c", cfg)}
+		}
+
+		added := start()
+		s.awaitUnready(added[0], "is baking")
+
+		for range 2 {
+			s.Kill(append(added, s.old)...)
+			s.old, added = s.launch("old", good("1.0.0")), start()
+			s.Advance(20 * time.Second)
+		}
+
+		s.WaitReady(s.launch("replacement", good("1.0.0")))
+		s.MustStop(s.old)
+		s.Advance(2 * time.Minute)
+		s.wantStanding(added[0], admin.Approved, "completed")
+		s.wantCounters(added[0])
+	})
+}
+
 func TestReleaseUndoneInItsBakeNeverTurnsReady(t *testing.T) {
 	onSite(t, inMemory, func(s *site) {
 		cfg := good("1.1.0")

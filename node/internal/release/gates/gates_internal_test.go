@@ -184,6 +184,7 @@ func TestMostCrashesCountsNodesThatHaveNotReturned(t *testing.T) {
 		"one is down":            {nil, []*TurnsResponse{up, nil, up}, 1},
 		"both are down again":    {map[string]int{"a": 1, "b": 1}, []*TurnsResponse{nil, nil, up}, 2},
 		"one with fewer is down": {map[string]int{"a": 3, "b": 1}, []*TurnsResponse{up, nil, up}, 3},
+		"one has left":           {map[string]int{"a": 1, "gone": 2}, []*TurnsResponse{up, up, up}, 2},
 		"a new node is down":     {nil, []*TurnsResponse{up, up, nil}, 0},
 	} {
 		if got := mostCrashes("1.0.0", tt.recorded, members, tt.readings); got != tt.want {

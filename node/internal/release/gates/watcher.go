@@ -280,18 +280,18 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	w.ev.store(c.judgement, c.totals)
 }
 
-// mostCrashes returns the highest number of crashes of one member of a release. A crash is recorded only when its node returns or
-// is given up, so a member without a reading may have one more.
+// mostCrashes returns the highest number of crashes of one node of a release, even if it is no longer a member. A crash is recorded
+// only when its node returns or is given up, so a member without a reading may have one more.
 func mostCrashes(release string, recorded map[string]int, members []member, readings []*TurnsResponse) int {
 	most := 0
 
+	for _, count := range recorded {
+		most = max(most, count)
+	}
+
 	for i, m := range members {
-		switch {
-		case m.Release != release:
-		case readings[i] == nil:
+		if m.Release == release && readings[i] == nil {
 			most = max(most, recorded[m.Name]+1)
-		default:
-			most = max(most, recorded[m.Name])
 		}
 	}
 
