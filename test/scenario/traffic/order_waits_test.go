@@ -77,9 +77,12 @@ func TestAwaitedShardsMoveFirst(t *testing.T) {
 	} {
 		serving := func(kind node.Kind) change {
 			return func(cfg *node.Config, _ *http.Server) {
-				cfg.Kinds, cfg.Shards, cfg.DrainTimeout = []node.Kind{kind}, documentShards, node.DefaultDrainTimeout
+				cfg.Kinds, cfg.Shards = []node.Kind{kind}, documentShards
+				cfg.DrainTimeout = node.DefaultDrainTimeout
+
 				if tt.protected {
-					cfg.Mirrors, cfg.Durability, cfg.DataDir = 1, node.DurabilityAsync, t.TempDir()
+					cfg.Mirrors, cfg.Durability = 1, node.DurabilityAsync
+					cfg.DataDir = t.TempDir()
 				}
 			}
 		}
