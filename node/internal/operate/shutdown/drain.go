@@ -74,9 +74,10 @@ const (
 )
 
 var (
-	errPeersFull = errors.New("all other hosts are low on memory")
-	errCopyKept  = errors.New("this node has the mirror's copy of shards whose owner is absent")
-	errVoteKept  = errors.New("failed to pass on any vote of this node, and the other members may have no quorum without it; " +
+	errPeersFull   = errors.New("all other hosts are low on memory")
+	errCopyKept    = errors.New("this node has the mirror's copy of shards whose owner is absent")
+	errMirrorsStop = errors.New("the mirrors are stopping or suspended")
+	errVoteKept    = errors.New("failed to pass on any vote of this node, and the other members may have no quorum without it; " +
 		`start it again with its data directory, or run "segue raft recover" on one of them`)
 )
 
@@ -299,32 +300,36 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 	return fmt.Errorf("%s lost: the drain failed (%w) and this node has no --data-dir to keep state in; see \"segue losses\"", what, cause)
 }
 
-// resign announces the stop to the leader. If that fails, the table may list mirrors that have died, so resign
-// returns an error if a shard of this node depends on one.
+// resign announces the stop to the leader. It returns an error if a shard of this node depends on a mirror that may not take over:
+// one that is stopping too or, if the announcement fails, any, because the table may then list mirrors that have died.
 func (dr *Drainer) resign(ctx context.Context) error {
 	err := dr.Cluster.Resign(ctx)
-	if err == nil {
-		return nil
+	if err != nil {
+		dr.Log.ErrorContext(ctx, "failed to announce the stop and transfer this node's vote", "err", err)
 	}
 
-	dr.Log.ErrorContext(ctx, "failed to announce the stop and transfer this node's vote", "err", err)
-
-	mirrored := 0
+	doubtful := 0
 
 	dr.Cluster.Table(func(t *ownership.Table) {
 		for _, s := range t.All() {
-			if s.Owner == dr.Cluster.ID() && s.Mirror.Session != 0 {
-				mirrored++
+			mirror := t.Members[s.Mirror.Node]
+			if s.Owner == dr.Cluster.ID() && s.Mirror.Session != 0 && (err != nil || mirror.Draining || mirror.Suspended) {
+				doubtful++
 			}
 		}
 	})
 
-	if mirrored == 0 {
+	if doubtful == 0 {
 		return nil
 	}
 
-	return fmt.Errorf("%s could not be handed over, and no leader confirmed that the mirrors can take over (%w); "+
-		`keep this node's data directory, if it has one, until "segue status" is healthy`, phrase.Plural(mirrored, "shard", "shards"), err)
+	why := errMirrorsStop
+	if err != nil {
+		why = fmt.Errorf("no leader confirmed that the mirrors can take over (%w)", err)
+	}
+
+	return fmt.Errorf(`%s could not be handed over, and %w; keep this node's data directory, if it has one, until "segue status" is healthy`,
+		phrase.Plural(doubtful, "shard", "shards"), why)
 }
 
 // lostBy returns an error if the table records unaccepted losses of an incarnation.
