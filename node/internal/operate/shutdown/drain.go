@@ -328,8 +328,8 @@ func (dr *Drainer) resign(ctx context.Context) error {
 		why = fmt.Errorf("no leader confirmed that the mirrors can take over (%w)", err)
 	}
 
-	return fmt.Errorf(`%s could not be handed over, and %w; keep this node's data directory, if it has one, until "segue status" is healthy`,
-		phrase.Plural(doubtful, "shard", "shards"), why)
+	return fmt.Errorf("%s could not be handed over, and %w; "+
+		`keep this node's data directory, if it has one, until "segue status" is healthy`, phrase.Plural(doubtful, "shard", "shards"), why)
 }
 
 // lostBy returns an error if the table records unaccepted losses of an incarnation.
