@@ -98,3 +98,24 @@ func (l *crashLog) excused(release string, since uint64, outages int) int {
 
 	return n
 }
+
+// missedOutages returns how many outages of all nodes the first crash of an old node may stand for. A node that stays down through
+// several has only one crash recorded, so the new nodes that returned before it show how many it has missed.
+func (l *crashLog) missedOutages(from, to string, since uint64) int {
+	outages, most := 0, 0
+	old, returns := map[string]bool{}, map[string]int{}
+
+	for _, c := range l.crashes {
+		switch {
+		case c.index <= since:
+		case c.release == to:
+			returns[c.node]++
+			most = max(most, returns[c.node])
+		case c.release == from && !old[c.node]:
+			old[c.node] = true
+			outages = most + 1
+		}
+	}
+
+	return outages
+}

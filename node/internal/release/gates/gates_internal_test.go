@@ -192,3 +192,25 @@ func TestMostCrashesCountsNodesThatHaveNotReturned(t *testing.T) {
 		}
 	}
 }
+
+func TestOldNodeMayStayDownThroughSeveralOutages(t *testing.T) {
+	t.Parallel()
+
+	// Each letter is the return of a node after a crash: o and p are old nodes, and a and b new ones.
+	for returns, want := range map[string]int{"ab": 0, "opab": 1, "aboab": 2, "oabpab": 2, "oababo": 1} {
+		l := newCrashLog()
+
+		for i, node := range returns {
+			release := "1.1.0"
+			if node >= 'o' {
+				release = "1.0.0"
+			}
+
+			l.crashes = append(l.crashes, crash{uint64(i + 1), release, string(node)})
+		}
+
+		if got := l.missedOutages("1.0.0", "1.1.0", 0); got != want {
+			t.Errorf("%s: %d outages, want %d", returns, got, want)
+		}
+	}
+}

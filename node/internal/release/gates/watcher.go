@@ -323,7 +323,7 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 
 	if !survived {
 		// All nodes may have crashed together, which is no evidence against the new release, even if its nodes return first.
-		outages := mostCrashes(ro.From, restarted, members, readings)
+		outages := max(mostCrashes(ro.From, restarted, members, readings), w.crashes.missedOutages(ro.From, ro.To, ro.Since))
 		c.observation.OldCrashes = max(c.observation.OldCrashes, w.crashes.excused(ro.To, ro.Since, max(outages, 1)))
 	}
 
