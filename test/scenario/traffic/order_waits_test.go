@@ -48,7 +48,7 @@ func (c *slowConverter) convert(text string) (string, error) {
 	if c.on.Load() {
 		c.busy <- struct{}{}
 
-		time.Sleep(conversionTime)
+		time.Sleep(conversionTime) // in simulated time; it stands for the cost of a conversion
 		<-c.busy
 	}
 
