@@ -11,6 +11,14 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
+// The course of an inquiry, in leases from the time at which the member could be suspended.
+const (
+	askFrom    = -0.75 // even with the shortest lease, the first answer arrives before the lease expires
+	doubtUntil = 1
+	// A leader that suspects its own links waits until it has found itself sick and stepped down.
+	suspectUntil = 3
+)
+
 // inquiries finds out whether a member's silence is its own fault. If the leader's links are to blame, a suspension would give the
 // member's shards to their mirrors, of which the leader is one.
 type inquiries struct {
@@ -18,7 +26,7 @@ type inquiries struct {
 	start func(func(context.Context)) // runs a function until the leadership ends
 
 	mu   sync.Mutex                         // guards the field below
-	open map[segue.Incarnation]*atomic.Bool // whether the silence is doubted
+	open map[segue.Incarnation]*atomic.Bool // whether the member's fault is confirmed
 }
 
 // newInquiries returns nil, which doubts nothing, if the cluster cannot ask witnesses.
@@ -33,8 +41,8 @@ func newInquiries(ctx context.Context, c *Cluster, group *sync.WaitGroup) *inqui
 	}
 }
 
-// doubts reports whether the suspension of a member should wait, because no witness has confirmed its fault. It waits for at most one
-// lease, and not for the first answer.
+// doubts reports whether the suspension of a member should wait, because no witness has confirmed its fault. That includes the time
+// before the first answer: a leader that has waited for a commit opens its inquiry late.
 func (q *inquiries) doubts(m *ownership.Member) bool {
 	if q == nil || !q.late(m) {
 		return false
@@ -45,25 +53,32 @@ func (q *inquiries) doubts(m *ownership.Member) bool {
 
 	if q.open[m.Inc] == nil {
 		node, inc := m.Node, m.Inc
-		doubted := new(atomic.Bool)
-		q.open[inc] = doubted
+		convicted := new(atomic.Bool)
+		q.open[inc] = convicted
 
-		q.start(func(ctx context.Context) { q.inquire(ctx, node, inc, doubted) })
+		q.start(func(ctx context.Context) { q.inquire(ctx, node, inc, convicted) })
 	}
 
-	return q.open[m.Inc].Load()
+	return !q.open[m.Inc].Load()
 }
 
+// late reports whether a member has been silent long enough for an inquiry, and not too long for doubt.
 func (q *inquiries) late(m *ownership.Member) bool {
-	return q.c.leases.Lateness(m, q.c.leases.now()) == lease.Late
+	overdue := q.c.leases.Overdue(m, q.c.leases.now())
+	if overdue < doubtUntil {
+		return overdue >= askFrom
+	}
+
+	return overdue < suspectUntil && q.c.cfg.SuspectsOwnLinks != nil && q.c.cfg.SuspectsOwnLinks()
 }
 
 // inquire asks the witnesses until one confirms the fault, and ends when the member is no longer late.
-func (q *inquiries) inquire(ctx context.Context, node segue.NodeID, inc segue.Incarnation, doubted *atomic.Bool) {
+func (q *inquiries) inquire(ctx context.Context, node segue.NodeID, inc segue.Incarnation, convicted *atomic.Bool) {
 	// The cluster does not outlive a sole voter, so nothing is gained by doubting it.
-	for convicted := len(voterIDs(q.c.raft)) < 2; ; {
-		convicted = convicted || q.c.cfg.Blame(ctx, node, inc) != nil
-		doubted.Store(!convicted)
+	convicted.Store(len(voterIDs(q.c.raft)) < 2)
+
+	for {
+		convicted.Store(convicted.Load() || q.c.cfg.Blame(ctx, node, inc) != nil)
 
 		if !clock.Pause(ctx, lease.RenewEvery/2) {
 			return

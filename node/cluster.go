@@ -114,6 +114,7 @@ func (n *Node) withCallbacks(c cluster.Config) cluster.Config {
 	c.Blame = func(ctx context.Context, node segue.NodeID, inc segue.Incarnation) error {
 		return n.operate.Plane.Witness.BlameMember(ctx, node, inc)
 	}
+	c.SuspectsOwnLinks = func() bool { return n.operate.Plane.Witness.SuspectsOwnLinks() }
 	c.OnFatal = n.fatal
 	c.Introduced = func(id segue.NodeID, entries map[string][]byte) {
 		n.storage.Peers.Introduced(id, entries)

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -84,31 +85,18 @@ func (g *Grantor) Hear(m *ownership.Member, patience time.Duration, now int64) {
 	}
 }
 
-// A Lateness grades the silence of a member.
-type Lateness uint8
-
-// The grades.
-const (
-	Punctual Lateness = iota
-	Late              // it has missed several renewals; its lease may have expired
-	Overdue           // it could have been suspended a whole lease ago, or is about to be
-)
-
-// Lateness grades the silence that counts toward a member's suspension.
-func (g *Grantor) Lateness(m *ownership.Member, now int64) Lateness {
+// Overdue returns by how many of its leases a member's silence exceeds the time after which it may be suspended. The result is
+// negative before that time, and infinite once the lease is revoked.
+func (g *Grantor) Overdue(m *ownership.Member, now int64) float64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if !g.leading {
-		return Punctual
+	switch {
+	case !g.leading:
+		return math.Inf(-1)
+	case g.recordOf(m, now).revoked:
+		return math.Inf(1)
 	}
 
-	switch silence, lease := g.countedSilence(m, now), g.leaseOf(m); {
-	case g.recordOf(m, now).revoked, silence >= g.waitFor(m)+lease:
-		return Overdue
-	case silence >= g.waitFor(m)-lease*3/4:
-		return Late
-	}
-
-	return Punctual
+	return float64(g.countedSilence(m, now)-g.waitFor(m)) / float64(g.leaseOf(m))
 }

@@ -13,6 +13,9 @@ const (
 	// long. If all links are alike, the chance of that is 2^-lateTrips.
 	lateTrips  = 7
 	lossWindow = 30 * time.Second
+
+	// Late round trips to two witnesses within this time are reason for a suspicion.
+	suspicionWindow = 10 * time.Second
 )
 
 // A tripLog remembers recent examinations. Lossy links delay only some round trips, and rarely all those of one examination.
@@ -54,15 +57,26 @@ func (l *tripLog) diagnose(hearings []hearing, now time.Time) string {
 	return fmt.Sprintf("its round trips to several nodes often take over %v, while those reach each other quickly", sickTrip)
 }
 
+// suspicious reports whether this node's links may be at fault, on less evidence than a diagnosis needs: round trips to two
+// witnesses were late, and the witnesses have last reached each other quickly.
+func (l *tripLog) suspicious(now time.Time) bool {
+	late := l.links(func(t lateTrip) bool { return now.Sub(t.at) < suspicionWindow })
+
+	return late >= 2 && now.Sub(l.connectedAt) < suspicionWindow && l.connectedAt.After(l.troubledAt)
+}
+
 // slowLinks counts the witnesses to which a round trip was slow.
-func (l *tripLog) slowLinks() int {
-	slow := map[segue.NodeID]bool{}
+func (l *tripLog) slowLinks() int { return l.links(func(t lateTrip) bool { return t.slow }) }
+
+// links counts the witnesses with a late round trip that matches.
+func (l *tripLog) links(match func(lateTrip) bool) int {
+	witnesses := map[segue.NodeID]bool{}
 
 	for _, t := range l.late {
-		if t.slow {
-			slow[t.witness] = true
+		if match(t) {
+			witnesses[t.witness] = true
 		}
 	}
 
-	return len(slow)
+	return len(witnesses)
 }

@@ -23,6 +23,8 @@ const (
 
 	examEvery   = 500 * time.Millisecond // between two examinations of this node, while there is a reason for them
 	examTimeout = 4 * time.Second
+	// By then, a round trip is known to be slow, even if the witness has waited for its suspect.
+	examSuffices = sickTrip + slowTrip
 
 	// How long a sick node must seem healthy, and how long an owner prefers other nodes to a mirror that it has dropped.
 	recoverFor = 10 * time.Second
@@ -54,6 +56,7 @@ type Service struct {
 	Log     *slog.Logger
 
 	suspected atomic.Bool // a mirror was late since the last examination
+	badLinks  atomic.Bool // the latest examination gave reason to suspect this node's links
 	sickness  atomic.Pointer[string]
 	dropped   atomic.Pointer[droppedMirror]
 }
@@ -111,6 +114,9 @@ func (s *Service) BlameMember(ctx context.Context, node segue.NodeID, inc segue.
 	return nil
 }
 
+// SuspectsOwnLinks implements [cluster.Config].SuspectsOwnLinks.
+func (s *Service) SuspectsOwnLinks() bool { return s.badLinks.Load() }
+
 // Blame implements [handoff.Config].Blame.
 func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 	s.suspected.Store(true)
@@ -152,12 +158,15 @@ func (s *Service) Run(ctx context.Context) {
 
 	for clock.Pause(ctx, examEvery) {
 		if !s.mayBeSick() && evidence == 0 && trips.slowLinks() == 0 && s.sickness.Load() == nil {
+			s.badLinks.Store(false)
+
 			continue
 		}
 
 		hearings := s.examine(ctx, s.condition())
 		why := cmp.Or(diagnose(s.condition(), hearings), trips.diagnose(hearings, time.Now()))
 		evidence = evidence.add(why != "", hearings)
+		s.badLinks.Store(trips.suspicious(time.Now()))
 
 		if why != "" {
 			last = time.Now()
@@ -190,8 +199,26 @@ func (s *Service) examine(ctx context.Context, own Condition) []hearing {
 		return nil
 	}
 
-	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, w handoff.Peer) (hearing, error) {
-		return s.hear(ctx, w.Node, Question{Suspect: witnesses[(i+1)%len(witnesses)], ProbeDisk: own.LogStalled}, examTimeout), nil
+	return hearAll(ctx, witnesses, func(ctx context.Context, i int) hearing {
+		return s.hear(ctx, witnesses[i].Node, Question{Suspect: witnesses[(i+1)%len(witnesses)], ProbeDisk: own.LogStalled}, examTimeout)
+	})
+}
+
+// hearAll holds the hearings of one examination. Once two witnesses are known to reach each other, the others get only
+// examSuffices: over lossy links, one answer is nearly always late, and would delay the next examination.
+func hearAll(ctx context.Context, witnesses []handoff.Peer, hear func(ctx context.Context, i int) hearing) []hearing {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	began := time.Now()
+
+	hearings, _ := peer.All(ctx, witnesses, func(ctx context.Context, i int, _ handoff.Peer) (hearing, error) {
+		h := hear(ctx, i)
+		if h.connected() {
+			time.AfterFunc(examSuffices-time.Since(began), cancel)
+		}
+
+		return h, nil
 	})
 
 	return hearings

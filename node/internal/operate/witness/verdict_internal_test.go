@@ -1,11 +1,14 @@
 package witness
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
@@ -169,5 +172,71 @@ func TestLinksAreLossyIfSeveralAreSlowInTurn(t *testing.T) {
 		if why := log.diagnose(c.last, now.Add(c.after)); (why != "") != c.lossy {
 			t.Errorf("%s: diagnosis %q, want lossy = %t", name, why, c.lossy)
 		}
+	}
+}
+
+func TestLinksAreSuspectedBeforeADiagnosis(t *testing.T) {
+	t.Parallel()
+
+	const late = slowTrip
+
+	for name, c := range map[string]struct {
+		trips, onward [2]time.Duration
+		after         time.Duration
+		suspicious    bool
+	}{
+		"two links are late":        {[2]time.Duration{late, slow}, [2]time.Duration{quick, quick}, time.Second, true},
+		"they were late long ago":   {[2]time.Duration{late, slow}, [2]time.Duration{quick, quick}, suspicionWindow, false},
+		"one link is late":          {[2]time.Duration{quick, slow}, [2]time.Duration{quick, quick}, time.Second, false},
+		"another link is late too":  {[2]time.Duration{late, slow}, [2]time.Duration{quick, late}, time.Second, false},
+		"the whole network is slow": {[2]time.Duration{slow, slow}, [2]time.Duration{slow, slow}, time.Second, false},
+	} {
+		var (
+			log      tripLog
+			hearings [2]hearing
+		)
+
+		for i := range hearings {
+			hearings[i] = heard(c.trips[i], c.onward[i], Condition{})
+			hearings[i].witness = segue.NodeID{byte(i)}
+		}
+
+		now := time.Now()
+		log.diagnose(hearings[:], now)
+
+		if got := log.suspicious(now.Add(c.after)); got != c.suspicious {
+			t.Errorf("%s: suspicious() = %t, want %t", name, got, c.suspicious)
+		}
+	}
+}
+
+func TestExaminationWaitsForOneUsefulAnswer(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct{ trip, onward, want time.Duration }{
+		"a quick answer":                {quick, quick, examSuffices},
+		"a late answer":                 {3 * time.Second, quick, 3 * time.Second},
+		"the witness reaches no others": {quick, slow, examTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+
+				hearAll(t.Context(), make([]handoff.Peer, 2), func(ctx context.Context, i int) hearing {
+					if i == 0 && clock.Pause(ctx, c.trip) {
+						return heard(c.trip, c.onward, Condition{})
+					}
+
+					clock.Pause(ctx, examTimeout)
+
+					return hearing{trip: time.Since(began)}
+				})
+
+				if took := time.Since(began); took != c.want {
+					t.Errorf("with one silent witness, the examination took %v, want %v", took, c.want)
+				}
+			})
+		})
 	}
 }
