@@ -43,7 +43,7 @@ func addPassivation(cfg *Config, w *durable.Writer, c *core.Subsystem, p *proces
 
 	passivator := &durable.Passivator{Host: p.Host, Started: c.Lifecycle.Started, After: cfg.PassivateAfter, Left: left, Memory: c.Memory}
 	fetcher := durable.NewFetcher(w, fetched)
-	w.FetchPassive, w.Loads = fetcher.Fetch, &memlimit.LoadPacer{Memory: c.Memory}
+	w.FetchPassive, w.Loads = fetcher.Fetch, &memlimit.LoadPacer{Memory: c.Memory, Leased: w.Cluster.Leased}
 
 	c.AddPassiveLoop(passivator.Run)
 	c.AddPassiveLoop(fetcher.Run)

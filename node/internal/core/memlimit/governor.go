@@ -32,6 +32,8 @@ type Meter interface {
 	Charge(bytes int)
 	// Collect asks for a garbage collection at one of the next calls of Refresh.
 	Collect()
+	// CollectNow collects the garbage, so that the next reading omits all state that has left memory.
+	CollectNow()
 	// AwaitCollection collects the garbage at once if that has filled the memory.
 	AwaitCollection()
 	// Refresh does the slow part of measuring. It is called periodically, and fails if it cannot apply a changed limit.
@@ -53,6 +55,9 @@ func (Func) Charge(int) {}
 
 // Collect implements [Meter].
 func (Func) Collect() {}
+
+// CollectNow implements [Meter].
+func (Func) CollectNow() {}
 
 // AwaitCollection implements [Meter].
 func (Func) AwaitCollection() {}

@@ -112,10 +112,13 @@ func (p *Program) Collect() { p.wanted.Store(true) }
 
 // AwaitCollection implements [Meter].
 func (p *Program) AwaitCollection() {
-	if !p.isFullOfGarbage() {
-		return
+	if p.isFullOfGarbage() {
+		p.CollectNow()
 	}
+}
 
+// CollectNow implements [Meter].
+func (p *Program) CollectNow() {
 	p.collect()
 
 	p.mu.Lock()
