@@ -24,7 +24,7 @@ type holdings struct {
 	copies   int // mirrored for other nodes
 }
 
-// count returns the node's holdings. It must precede [Drainer.freeze], after which mirrors may take shards over.
+// count returns the node's holdings. After [Drainer.freeze], it omits the shards that mirrors have taken over.
 func (dr *Drainer) count(d *handoff.Driver) (h holdings) {
 	for _, s := range dr.Restorer.Dir.Pending() {
 		if s.Stated().Mirror {
