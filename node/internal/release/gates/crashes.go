@@ -1,12 +1,17 @@
 package gates
 
 import (
+	"time"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/history"
 )
 
 // maxCrashes is the number of recent crashes that a [crashLog] keeps.
 const maxCrashes = 1024
+
+// returnWithin is how long after an old node the new ones may return from the same outage.
+const returnWithin = time.Minute
 
 // A crashLog derives crashes from the cluster's events. A node crashed if it was fenced or joined
 // again without draining or leaving first. Every node has the events, so the count survives a change
@@ -21,6 +26,7 @@ type crash struct {
 	index   uint64
 	release string
 	node    string
+	at      time.Time // when the node returned or was given up
 }
 
 func newCrashLog() *crashLog { return &crashLog{draining: map[string]bool{}} }
@@ -48,7 +54,7 @@ func (l *crashLog) apply(e *history.Event) {
 	}
 
 	if name, err := segue.ParseNodeName(e.Node); err == nil {
-		l.crashes = append(l.crashes, crash{e.Index, name.Release, e.Node})
+		l.crashes = append(l.crashes, crash{e.Index, name.Release, e.Node, e.Time})
 		l.crashes = l.crashes[max(len(l.crashes)-maxCrashes, 0):]
 	}
 }
@@ -100,9 +106,14 @@ func (l *crashLog) excused(release string, since uint64, outages int) int {
 }
 
 // missedOutages returns how many outages of all nodes the first crash of an old node may stand for. A node that stays down through
-// several has only one crash recorded, so the new nodes that returned before it show how many it has missed.
-func (l *crashLog) missedOutages(from, to string, since uint64) int {
-	outages, most := 0, 0
+// several has only one crash recorded, so the new nodes that returned before or with it show how many it has missed. If an old node is
+// still absent, it may have missed all.
+func (l *crashLog) missedOutages(from, to string, since uint64, absent bool) int {
+	var (
+		outages, most, before int
+		returned              time.Time // of the old node that was last to return
+	)
+
 	old, returns := map[string]bool{}, map[string]int{}
 
 	for _, c := range l.crashes {
@@ -111,10 +122,18 @@ func (l *crashLog) missedOutages(from, to string, since uint64) int {
 		case c.release == to:
 			returns[c.node]++
 			most = max(most, returns[c.node])
+
+			if c.at.Sub(returned) < returnWithin {
+				outages = min(most, before+1)
+			}
 		case c.release == from && !old[c.node]:
-			old[c.node] = true
-			outages = most + 1
+			old[c.node], returned = true, c.at
+			outages, before = most, most
 		}
+	}
+
+	if absent {
+		return most
 	}
 
 	return outages

@@ -158,7 +158,7 @@ func TestOutagesExcuseOneCrashOfEachNodeEach(t *testing.T) {
 
 	l := newCrashLog()
 	for i, node := range []string{"a", "b", "a", "b", "a", "a"} {
-		l.crashes = append(l.crashes, crash{uint64(i + 1), "1.1.0", node})
+		l.crashes = append(l.crashes, crash{index: uint64(i + 1), release: "1.1.0", node: node})
 	}
 
 	for outages, want := range map[int]int{1: 2, 2: 4, 3: 5} {
@@ -196,20 +196,26 @@ func TestMostCrashesCountsNodesThatHaveNotReturned(t *testing.T) {
 func TestOldNodeMayStayDownThroughSeveralOutages(t *testing.T) {
 	t.Parallel()
 
-	// Each letter is the return of a node after a crash: o and p are old nodes, and a and b new ones.
-	for returns, want := range map[string]int{"ab": 0, "opab": 1, "aboab": 2, "oabpab": 2, "oababo": 1} {
-		l := newCrashLog()
+	// Each letter is the return of a node after a crash: o and p are old nodes, and a and b new ones. A space is a long pause, and a
+	// question mark an old node that is still down.
+	for returns, want := range map[string]int{
+		"ab": 0, "opab": 1, "abop": 1, "abop ab": 1, "aboab": 2, "abab o": 2, "oabpab": 2, "oababo": 1, "abab?": 2,
+	} {
+		l, at := newCrashLog(), time.Now()
+		events, absent := strings.CutSuffix(returns, "?")
 
-		for i, node := range returns {
-			release := "1.1.0"
-			if node >= 'o' {
-				release = "1.0.0"
+		for i, node := range events {
+			switch {
+			case node == ' ':
+				at = at.Add(returnWithin)
+			case node >= 'o':
+				l.crashes = append(l.crashes, crash{uint64(i + 1), "1.0.0", string(node), at})
+			default:
+				l.crashes = append(l.crashes, crash{uint64(i + 1), "1.1.0", string(node), at})
 			}
-
-			l.crashes = append(l.crashes, crash{uint64(i + 1), release, string(node)})
 		}
 
-		if got := l.missedOutages("1.0.0", "1.1.0", 0); got != want {
+		if got := l.missedOutages("1.0.0", "1.1.0", 0, absent); got != want {
 			t.Errorf("%s: %d outages, want %d", returns, got, want)
 		}
 	}

@@ -305,7 +305,9 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	}
 
 	c := w.current
-	silent, survived := "", false
+	silent := ""
+
+	var survived, absent bool // an old node has kept running; one has neither responded nor returned
 
 	w.readEvents(ctx)
 
@@ -313,6 +315,7 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 
 	for i, m := range members {
 		survived = survived || (readings[i] != nil && m.Release == ro.From && uint64(m.Inc) <= ro.Since && restarted[m.Name] == 0)
+		absent = absent || (readings[i] == nil && m.Release == ro.From && restarted[m.Name] == 0)
 
 		if readings[i] == nil && m.owner && m.Release == ro.To {
 			silent = m.Name
@@ -323,7 +326,7 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 
 	if !survived {
 		// All nodes may have crashed together, which is no evidence against the new release, even if its nodes return first.
-		outages := max(mostCrashes(ro.From, restarted, members, readings), w.crashes.missedOutages(ro.From, ro.To, ro.Since))
+		outages := max(mostCrashes(ro.From, restarted, members, readings), w.crashes.missedOutages(ro.From, ro.To, ro.Since, absent))
 		c.observation.OldCrashes = max(c.observation.OldCrashes, w.crashes.excused(ro.To, ro.Since, max(outages, 1)))
 	}
 
