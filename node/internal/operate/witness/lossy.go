@@ -58,11 +58,11 @@ func (l *tripLog) diagnose(hearings []hearing, now time.Time) string {
 }
 
 // suspicious reports whether this node's links may be at fault, on less evidence than a diagnosis needs: round trips to two
-// witnesses were late, and the witnesses have last reached each other quickly.
+// witnesses were late, one was slow, and the witnesses have last reached each other quickly.
 func (l *tripLog) suspicious(now time.Time) bool {
 	late := l.links(func(t lateTrip) bool { return now.Sub(t.at) < suspicionWindow })
 
-	return late >= 2 && now.Sub(l.connectedAt) < suspicionWindow && l.connectedAt.After(l.troubledAt)
+	return late >= 2 && l.slowLinks() > 0 && now.Sub(l.connectedAt) < suspicionWindow && l.connectedAt.After(l.troubledAt)
 }
 
 // slowLinks counts the witnesses to which a round trip was slow.

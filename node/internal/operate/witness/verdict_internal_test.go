@@ -185,11 +185,12 @@ func TestLinksAreSuspectedBeforeADiagnosis(t *testing.T) {
 		after         time.Duration
 		suspicious    bool
 	}{
-		"two links are late":        {[2]time.Duration{late, slow}, [2]time.Duration{quick, quick}, time.Second, true},
-		"they were late long ago":   {[2]time.Duration{late, slow}, [2]time.Duration{quick, quick}, suspicionWindow, false},
-		"one link is late":          {[2]time.Duration{quick, slow}, [2]time.Duration{quick, quick}, time.Second, false},
-		"another link is late too":  {[2]time.Duration{late, slow}, [2]time.Duration{quick, late}, time.Second, false},
-		"the whole network is slow": {[2]time.Duration{slow, slow}, [2]time.Duration{slow, slow}, time.Second, false},
+		"two links are late":         {[2]time.Duration{late, slow}, [2]time.Duration{quick, quick}, time.Second, true},
+		"they were late long ago":    {[2]time.Duration{late, slow}, [2]time.Duration{quick, quick}, suspicionWindow, false},
+		"this node is only far away": {[2]time.Duration{late, late}, [2]time.Duration{quick, quick}, time.Second, false},
+		"one link is late":           {[2]time.Duration{quick, slow}, [2]time.Duration{quick, quick}, time.Second, false},
+		"another link is late too":   {[2]time.Duration{late, slow}, [2]time.Duration{quick, late}, time.Second, false},
+		"the whole network is slow":  {[2]time.Duration{slow, slow}, [2]time.Duration{slow, slow}, time.Second, false},
 	} {
 		var (
 			log      tripLog
