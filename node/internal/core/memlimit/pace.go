@@ -10,11 +10,12 @@ import (
 
 const (
 	loadPatience = 3 * time.Second
+	loadPoll     = pollEvery / 5
 	loadStep     = 5 // in percent of the limit
 )
 
 // A LoadPacer delays the loading of stored shards until passivation has made room. It never refuses one: after each
-// wait in vain it tolerates a higher usage, so state that cannot be passivated delays a node only a few times.
+// wait in vain it tolerates a higher usage, so state that cannot be passivated delays a node only once for each loadStep.
 type LoadPacer struct {
 	Memory *Governor
 	// Leased reports whether this node may run processes. A loaded one cannot be passivated before its first turn.
@@ -46,13 +47,13 @@ func (p *LoadPacer) Wait(ctx context.Context) {
 
 // awaitRoom waits until the node has had its lease for loadPatience, and reports whether a load is admitted or ctx is done.
 func (p *LoadPacer) awaitRoom(ctx context.Context) bool {
-	for began := time.Now(); time.Since(began) < loadPatience; {
-		if p.admits(p.percent()) || !clock.Pause(ctx, pollEvery/5) {
+	for leased := time.Duration(0); leased < loadPatience; {
+		if p.admits(p.percent()) || !clock.Pause(ctx, loadPoll) {
 			return true
 		}
 
-		if !p.Leased() {
-			began = time.Now()
+		if p.Leased() {
+			leased += loadPoll
 		}
 	}
 
