@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -167,6 +168,48 @@ func TestStoppedInstallationKeepsItsDatabase(t *testing.T) {
 
 		add(t, s.Start(cfg), "k", 2)
 	})
+}
+
+// A failingAfter is a connection that breaks after a number of writes.
+type failingAfter struct {
+	store.Store
+
+	writes *atomic.Int32
+}
+
+func (f failingAfter) Write(ctx context.Context, batches []store.Batch) error {
+	if f.writes.Add(-1) < 0 {
+		return fmt.Errorf("%w: no route to host", store.ErrUnavailable)
+	}
+
+	return f.Store.Write(ctx, batches)
+}
+
+// A new cluster binds the database some writes before it records its cookie.
+func TestInstallationKeepsItsDatabaseDuringATakeover(t *testing.T) {
+	for writes := range int32(3) {
+		t.Run(fmt.Sprint(writes, " writes"), func(t *testing.T) {
+			onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+				former := s.Start(s.founder(""))
+				add(t, former, "k", 1)
+				must(t, s.Stop(former))
+
+				cfg, left := s.founder(""), new(atomic.Int32)
+				left.Store(writes)
+				cfg.Store = failingAfter{cfg.Store, left}
+				next := s.Launch(cfg)
+				s.Advance(10 * time.Second)
+
+				staging := s.Launch(s.founder(testcluster.NewCookieFile(t)))
+				s.Advance(time.Minute)
+				s.wantRefused(staging, foreign)
+
+				left.Store(math.MaxInt32)
+				s.Advance(time.Minute)
+				add(t, next, "k", 2)
+			})
+		})
+	}
 }
 
 func TestNewClusterFencesASilentFormer(t *testing.T) {

@@ -20,6 +20,9 @@ import (
 // heartbeatKey holds the signature of an incarnation, followed by a counter until the incarnation has stopped.
 const heartbeatKey = "l"
 
+// notAdopted stands in for the cookies in the identity key of a node that has not won the race for adoption.
+const notAdopted = "-"
+
 const (
 	heartbeatEvery = time.Second
 	signOffTimeout = time.Second
@@ -38,7 +41,7 @@ func (w *Writer) heartbeat(value []byte) store.Batch {
 // putIdentity records the IDs of this node's cookies in the adopter's identity key. A node of Segue 0.6.0 or earlier empties
 // that key when it starts.
 func (w *Writer) putIdentity() store.Op {
-	var cookies []string
+	cookies := []string{notAdopted}
 	if notes.StoreAdopter.Current(w.Cluster).Value == w.adoptedAs { // the key of a node that loses the race for adoption is never updated
 		cookies = w.Cluster.CookieIDs()
 	}

@@ -105,20 +105,31 @@ func (w *Writer) checkVacant(ctx context.Context) error {
 }
 
 // formerCluster returns the latest incarnation of each node that has registered in the store, in any cluster, and the IDs of
-// one cluster's cookies, if it has recorded them. A damaged record is no evidence, and must not keep the state from being served.
+// one cluster's cookies. Until that cluster has recorded them, those of its predecessors count, because it has passed their check.
+// A damaged record is no evidence, and must not keep the state from being served.
 func (w *Writer) formerCluster(ctx context.Context, id [16]byte) (incarnations []segue.Incarnation, cookies []string, _ error) {
 	identities := append([]byte{classIdentity}, id[:]...)
+	recorded := false // even if empty, as Segue 0.6.0 and earlier leave it
+
+	var inherited []string
 
 	for record, err := range store.All(ctx, w.Store, metaShard, store.Query{}) {
 		switch _, damaged := errors.AsType[*store.DamagedError](err); {
 		case damaged:
 		case err != nil:
 			return nil, nil, err
+		case record.Key[0] == classIdentity && string(record.Value) == notAdopted:
 		case bytes.HasPrefix(record.Key, identities):
-			cookies = append(cookies, strings.Fields(string(record.Value))...)
+			cookies, recorded = append(cookies, strings.Fields(string(record.Value))...), true
+		case record.Key[0] == classIdentity:
+			inherited = append(inherited, strings.Fields(string(record.Value))...)
 		case record.Key[0] == classNode && len(record.Value) >= 8:
 			incarnations = append(incarnations, segue.Incarnation(binary.BigEndian.Uint64(record.Value)))
 		}
+	}
+
+	if !recorded {
+		return incarnations, inherited, nil
 	}
 
 	return incarnations, cookies, nil
