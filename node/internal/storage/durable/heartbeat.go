@@ -49,8 +49,16 @@ func (w *Writer) putIdentity() store.Op {
 	return store.Put(identityKey(w.binding.ID, w.adoptedAs), []byte(strings.Join(cookies, " ")))
 }
 
-// facts returns the writes to metaShard that the next cluster reads.
-func (w *Writer) facts() []store.Op { return w.appendUnconsented([]store.Op{w.putIdentity()}) }
+// facts returns the writes to metaShard that the next cluster reads. This cluster's cookies replace those of its predecessor,
+// which may have been retired since.
+func (w *Writer) facts() []store.Op {
+	ops := []store.Op{w.putIdentity()}
+	if string(ops[0].Value) != notAdopted {
+		ops = append(ops, deleteOtherIdentities(w.binding.ID)...)
+	}
+
+	return w.appendUnconsented(ops)
+}
 
 // beat writes heartbeats, and the facts that have changed, until ctx is done.
 func (w *Writer) beat(ctx context.Context) {

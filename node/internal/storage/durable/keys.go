@@ -73,6 +73,14 @@ func identityKey(cluster [16]byte, inc segue.Incarnation) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{classIdentity}, cluster[:]...), uint64(inc))
 }
 
+// deleteOtherIdentities deletes the identity keys of all clusters but one.
+func deleteOtherIdentities(cluster [16]byte) []store.Op {
+	return []store.Op{
+		store.DeleteRange([]byte{classIdentity}, identityKey(cluster, 0)),
+		store.DeleteRange(identityKey(cluster, math.MaxUint64), []byte{classIdentity + 1}),
+	}
+}
+
 // signature identifies this incarnation of this cluster in a value.
 func (w *Writer) signature() []byte { return signatureOf(w.binding.ID, w.Cluster.Inc()) }
 

@@ -105,7 +105,7 @@ func (w *Writer) checkVacant(ctx context.Context) error {
 }
 
 // formerCluster returns the latest incarnation of each node that has registered in the store, in any cluster, and the IDs of
-// one cluster's cookies. Until that cluster has recorded them, those of its predecessors count, because it has passed their check.
+// one cluster's cookies. Until that cluster has recorded them, those of its predecessor count, because it has passed that check.
 // A damaged record is no evidence, and must not keep the state from being served.
 func (w *Writer) formerCluster(ctx context.Context, id [16]byte) (incarnations []segue.Incarnation, cookies []string, _ error) {
 	identities := append([]byte{classIdentity}, id[:]...)
@@ -116,6 +116,7 @@ func (w *Writer) formerCluster(ctx context.Context, id [16]byte) (incarnations [
 	for record, err := range store.All(ctx, w.Store, metaShard, store.Query{}) {
 		switch _, damaged := errors.AsType[*store.DamagedError](err); {
 		case damaged:
+			recorded = recorded || bytes.HasPrefix(record.Key, identities)
 		case err != nil:
 			return nil, nil, err
 		case record.Key[0] == classIdentity && string(record.Value) == notAdopted:
