@@ -277,7 +277,7 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 	unconfirmed := dr.resign(ctx)
 
 	// Until the leader knew of the stop, it could promote this node's mirrors, whose owners have then exited without an error.
-	held.sole = max(held.sole, dr.count(d).sole)
+	held.sole = max(held.sole, dr.count(d).assigned)
 
 	if writer != nil {
 		writer.Complete(ctx, by)

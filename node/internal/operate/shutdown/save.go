@@ -20,6 +20,7 @@ func (dr *Drainer) freeze(ctx context.Context) {
 // holdings counts the processes in the memory of a stopping node.
 type holdings struct {
 	sole     int // owned, and on no other node
+	assigned int // sole, and in shards that the table still gives to this node
 	mirrored int // owned, and also on a mirror
 	copies   int // mirrored for other nodes
 }
@@ -49,6 +50,9 @@ func (dr *Drainer) count(d *handoff.Driver) (h holdings) {
 				followed = append(followed, id)
 			case s.Mirror.Session == 0:
 				h.sole += int(owned[id])
+				if s.Owner == dr.Cluster.ID() {
+					h.assigned += int(owned[id])
+				}
 			default:
 				h.mirrored += int(owned[id])
 			}
