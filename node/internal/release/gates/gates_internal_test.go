@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
@@ -218,5 +221,14 @@ func TestOldNodeMayStayDownThroughSeveralOutages(t *testing.T) {
 		if got := l.missedOutages("1.0.0", "1.1.0", 0, absent); got != want {
 			t.Errorf("%s: %d outages, want %d", returns, got, want)
 		}
+	}
+}
+
+func TestRestartedNodeDoesNotAnswerForItsFormerRun(t *testing.T) {
+	t.Parallel()
+
+	joining := &Evaluator{Cluster: &cluster.Cluster{}}
+	if _, err := joining.ServeTurns(t.Context(), &TurnsRequest{Inc: 7}); !errors.Is(err, segue.ErrRetry) {
+		t.Errorf("ServeTurns() = %v, want %v", err, segue.ErrRetry)
 	}
 }

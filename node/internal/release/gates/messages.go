@@ -11,6 +11,8 @@ import (
 // TurnsRequest asks a node for its turn statistics.
 type TurnsRequest struct {
 	Collect bool `msgpack:"c,omitempty"` // see [resources.Meter.Read]
+	// Inc is the incarnation that must answer, or 0 for any. Segue 0.6.0 and earlier ignore it.
+	Inc segue.Incarnation `msgpack:"i,omitempty"`
 }
 
 // TurnsResponse is the [gate.Turns] of a node since its start, or of a release during a rollout.

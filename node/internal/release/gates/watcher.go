@@ -250,11 +250,11 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 		sampling.Go(func() { p.sample(ctx, ro, members, time.Since(c.updatedAt)) })
 	}
 
-	request := &TurnsRequest{Collect: ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()}
+	collect := ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()
 
 	// The reading of a member that fails to answer is nil.
 	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) {
-		return w.ev.turnsOf(ctx, m.Node, request)
+		return w.ev.turnsOf(ctx, m.Node, &TurnsRequest{Collect: collect, Inc: m.Inc})
 	})
 
 	sampling.Wait()
