@@ -254,7 +254,12 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 
 	// The reading of a member that fails to answer is nil.
 	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) {
-		return w.ev.turnsOf(ctx, m.Node, &TurnsRequest{Collect: collect, Inc: m.Inc})
+		request := &TurnsRequest{Collect: collect}
+		if m.Release == ro.From { // the silence of a new node that has just restarted would pause the rollout
+			request.Inc = m.Inc
+		}
+
+		return w.ev.turnsOf(ctx, m.Node, request)
 	})
 
 	sampling.Wait()
