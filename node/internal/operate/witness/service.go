@@ -158,8 +158,6 @@ func (s *Service) Run(ctx context.Context) {
 
 	for clock.Pause(ctx, examEvery) {
 		if !s.mayBeSick() && evidence == 0 && trips.slowLinks() == 0 && s.sickness.Load() == nil {
-			s.badLinks.Store(false)
-
 			continue
 		}
 
