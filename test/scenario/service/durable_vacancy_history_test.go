@@ -6,15 +6,11 @@ import (
 	"bytes"
 	"context"
 	"math"
-	"os"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/store"
 )
@@ -27,22 +23,11 @@ func (s *site) rotateInSecondCluster(t *testing.T, file string) string {
 	add(t, first, "k", 1)
 	must(t, s.Stop(first))
 
-	retired, err := os.ReadFile(file)
-	must(t, err)
-
 	second := s.Start(s.founder(file))
-	_, err = identity.WriteCookieFile(file + identity.NextSuffix)
-	must(t, err)
-
-	for range 3 {
-		_, err := second.Admin().RotateCookie(t.Context(), admin.RotateRequest{})
-		must(t, err)
-	}
-
-	s.Advance(2 * time.Second)
+	retired := s.retireCookie(t, second, file)
 	must(t, s.Stop(second))
 
-	return strings.TrimSpace(string(retired))
+	return retired
 }
 
 func TestRetiredCookieIsRefusedDuringATakeover(t *testing.T) {

@@ -265,6 +265,26 @@ func TestInstallationFormsAgain(t *testing.T) {
 	}
 }
 
+// retireCookie rotates a node's cookie, waits until the database has recorded that, and returns the former cookie.
+func (s *site) retireCookie(t *testing.T, n *seguetest.Node, file string) string {
+	t.Helper()
+
+	old, err := os.ReadFile(file)
+	must(t, err)
+
+	_, err = identity.WriteCookieFile(file + identity.NextSuffix)
+	must(t, err)
+
+	for range 3 {
+		_, err := n.Admin().RotateCookie(t.Context(), admin.RotateRequest{})
+		must(t, err)
+	}
+
+	s.Advance(2 * time.Second)
+
+	return strings.TrimSpace(string(old))
+}
+
 func TestDatabaseFollowsARotatedCookie(t *testing.T) {
 	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
 		file := testcluster.NewCookieFile(t)
@@ -272,20 +292,8 @@ func TestDatabaseFollowsARotatedCookie(t *testing.T) {
 		add(t, former, "k", 1)
 
 		stale := s.founder("")
-		old, err := os.ReadFile(file)
-		must(t, err)
+		stale.Cookie = s.retireCookie(t, former, file)
 
-		stale.Cookie = strings.TrimSpace(string(old))
-
-		_, err = identity.WriteCookieFile(file + identity.NextSuffix)
-		must(t, err)
-
-		for range 3 {
-			_, err := former.Admin().RotateCookie(t.Context(), admin.RotateRequest{})
-			must(t, err)
-		}
-
-		s.Advance(2 * time.Second)
 		s.crash()
 
 		stale.Store = s.database.Open()
