@@ -31,7 +31,7 @@ func TestMirrorIsPromotedWhileItStops(t *testing.T) {
 				r.Network().Delay(func(_, _ netip.Addr) time.Duration { return oneWay })
 
 				pair[0].Terminate()
-				time.Sleep(gap)
+				time.Sleep(gap) // in simulated time; only some gaps let the promotion overtake the stop
 
 				if r.Stop(pair...) == nil {
 					t.Errorf("both nodes exited cleanly; a read on the third returns %v", r.read(third, time.Minute))
