@@ -3,7 +3,6 @@ package gates
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -135,16 +134,12 @@ const OpTurns = peer.Op[TurnsRequest, TurnsResponse](peer.MethodTurns)
 
 // ServeTurns returns this node's statistics since its start.
 func (ev *Evaluator) ServeTurns(_ context.Context, q *TurnsRequest) (*TurnsResponse, error) {
-	if q.Inc != 0 && q.Inc != ev.Cluster.Inc() { // an answer would prove to the crashes gate that the former run has survived
-		return nil, fmt.Errorf("incarnation %d has ended: %w", q.Inc, segue.ErrRetry)
-	}
-
 	turns := ev.Turns()
 	waits, memory := readRuntime()
 	turns.Waits, turns.Handlers = waits, ev.Runs()
 
 	r := turnsResponse(turns, memory)
-	r.Usage = ev.Meter.Read(q.Collect)
+	r.Usage, r.Start = ev.Meter.Read(q.Collect), ev.Cluster.Start()
 
 	return &r, nil
 }

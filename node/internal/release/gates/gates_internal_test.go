@@ -1,7 +1,6 @@
 package gates
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
@@ -224,11 +221,24 @@ func TestOldNodeMayStayDownThroughSeveralOutages(t *testing.T) {
 	}
 }
 
-func TestRestartedNodeDoesNotAnswerForItsFormerRun(t *testing.T) {
+func TestRestartedOldNodeDoesNotAnswerForItsFormerRun(t *testing.T) {
 	t.Parallel()
 
-	joining := &Evaluator{Cluster: &cluster.Cluster{}}
-	if _, err := joining.ServeTurns(t.Context(), &TurnsRequest{Inc: 7}); !errors.Is(err, segue.ErrRetry) {
-		t.Errorf("ServeTurns() = %v, want %v", err, segue.ErrRetry)
+	for name, tt := range map[string]struct {
+		release string
+		start   uint64
+		kept    bool
+	}{
+		"an old node":                {"old", 7, true},
+		"a restarted old node":       {"old", 8, false},
+		"an old node of Segue 0.6.0": {"old", 0, true},
+		"a restarted new node":       {"new", 8, true},
+	} {
+		readings := []*TurnsResponse{{Start: tt.start}}
+		dropLaterRuns("old", []member{{Member: ownership.Member{Release: tt.release, Start: 7}}}, readings)
+
+		if kept := readings[0] != nil; kept != tt.kept {
+			t.Errorf("the reading of %s is kept = %t, want %t", name, kept, tt.kept)
+		}
 	}
 }

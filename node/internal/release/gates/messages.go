@@ -11,8 +11,6 @@ import (
 // TurnsRequest asks a node for its turn statistics.
 type TurnsRequest struct {
 	Collect bool `msgpack:"c,omitempty"` // see [resources.Meter.Read]
-	// Inc is the incarnation that must answer, or 0 for any. Segue 0.6.0 and earlier ignore it.
-	Inc segue.Incarnation `msgpack:"i,omitempty"`
 }
 
 // TurnsResponse is the [gate.Turns] of a node since its start, or of a release during a rollout.
@@ -27,6 +25,7 @@ type TurnsResponse struct {
 	Handlers     map[string]handlerRuns `msgpack:"h,omitempty"`
 
 	Usage *resources.Reading `msgpack:"u,omitempty"` // of a node; nil up to Segue 0.4.0
+	Start uint64             `msgpack:"r,omitempty"` // see [cluster.Cluster.Start]; 0 up to Segue 0.6.0
 }
 
 type handlerRuns struct {

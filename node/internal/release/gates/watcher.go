@@ -250,17 +250,13 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 		sampling.Go(func() { p.sample(ctx, ro, members, time.Since(c.updatedAt)) })
 	}
 
-	collect := ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()
+	request := &TurnsRequest{Collect: ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()}
 
 	// The reading of a member that fails to answer is nil.
 	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) {
-		request := &TurnsRequest{Collect: collect}
-		if m.Release == ro.From { // the silence of a new node that has just restarted would pause the rollout
-			request.Inc = m.Inc
-		}
-
 		return w.ev.turnsOf(ctx, m.Node, request)
 	})
+	dropLaterRuns(ro.From, members, readings)
 
 	sampling.Wait()
 
@@ -283,6 +279,16 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	}
 
 	w.ev.store(c.judgement, c.totals)
+}
+
+// dropLaterRuns discards the readings of old nodes whose restart is not in the table yet, because the crashes gate would take those
+// nodes for survivors. New nodes keep theirs, because their silence would pause the rollout.
+func dropLaterRuns(old string, members []member, readings []*TurnsResponse) {
+	for i, m := range members {
+		if r := readings[i]; r != nil && m.Release == old && r.Start != 0 && r.Start != m.Start {
+			readings[i] = nil
+		}
+	}
 }
 
 // mostCrashes returns the highest number of crashes of one node of a release, even if it is no longer a member. A crash is recorded
