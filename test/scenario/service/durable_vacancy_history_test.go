@@ -86,3 +86,30 @@ func TestDamagedRecordOfTheCookieIsNoEvidence(t *testing.T) {
 		must(t, next.Ready(t.Context()))
 	})
 }
+
+// Segue 0.6.0 neither records its cookie nor deletes the record of the cluster before it.
+func TestCookieRetiredUnderSegue060LocksNoClusterOut(t *testing.T) {
+	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		file := testcluster.NewCookieFile(t)
+		first := s.Start(s.founder(file))
+		add(t, first, "k", 1)
+		must(t, s.Stop(first))
+
+		cfg := s.founder(file)
+		cfg.Store = releasedWriter{cfg.Store}
+		second := s.Start(cfg)
+		s.retireCookie(t, second, file)
+		must(t, s.Stop(second))
+
+		cfg = s.founder(file)
+		cfg.Store = failingAfter{cfg.Store, new(atomic.Int32)}
+		s.Launch(cfg)
+		s.Advance(20 * time.Second)
+		s.crash()
+
+		next := s.Launch(s.founder(file))
+		s.Advance(time.Minute)
+		must(t, next.Ready(t.Context()))
+		add(t, next, "k", 2)
+	})
+}

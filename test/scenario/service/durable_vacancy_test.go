@@ -89,7 +89,7 @@ func (r releasedWriter) Write(ctx context.Context, batches []store.Batch) error 
 
 		for _, op := range ops {
 			switch metadata := b.Shard >= metadataShard; {
-			case metadata && op.Key[0] == 'l':
+			case metadata && op.Key[0] == 'l', metadata && op.Key[0] == 'i' && op.Kind != store.OpPut:
 			case metadata && op.Key[0] == 'i':
 				b.Ops = append(b.Ops, store.Put(op.Key, nil))
 			default:

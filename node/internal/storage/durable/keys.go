@@ -73,6 +73,15 @@ func identityKey(cluster [16]byte, inc segue.Incarnation) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{classIdentity}, cluster[:]...), uint64(inc))
 }
 
+// clusterOfIdentity returns the cluster of an identity key, or false for any other key.
+func clusterOfIdentity(key []byte) (cluster [16]byte, _ bool) {
+	if len(key) <= len(cluster) || key[0] != classIdentity {
+		return cluster, false
+	}
+
+	return [16]byte(key[1:]), true
+}
+
 // deleteOtherIdentities deletes the identity keys of all clusters but one.
 func deleteOtherIdentities(cluster [16]byte) []store.Op {
 	return []store.Op{

@@ -108,29 +108,31 @@ func (w *Writer) checkVacant(ctx context.Context) error {
 // one cluster's cookies. Until that cluster has recorded them, those of its predecessor count, because it has passed that check.
 // A damaged record is no evidence, and must not keep the state from being served.
 func (w *Writer) formerCluster(ctx context.Context, id [16]byte) (incarnations []segue.Incarnation, cookies []string, _ error) {
-	identities := append([]byte{classIdentity}, id[:]...)
-	recorded := false // even if empty, as Segue 0.6.0 and earlier leave it
-
-	var inherited []string
+	recorded := map[[16]byte][]string{} // by cluster; Segue 0.6.0 and earlier record no cookie
 
 	for record, err := range store.All(ctx, w.Store, metaShard, store.Query{}) {
+		cluster, isIdentity := clusterOfIdentity(record.Key)
+
 		switch _, damaged := errors.AsType[*store.DamagedError](err); {
-		case damaged:
-			recorded = recorded || bytes.HasPrefix(record.Key, identities)
-		case err != nil:
+		case err != nil && !damaged:
 			return nil, nil, err
-		case record.Key[0] == classIdentity && string(record.Value) == notAdopted:
-		case bytes.HasPrefix(record.Key, identities):
-			cookies, recorded = append(cookies, strings.Fields(string(record.Value))...), true
-		case record.Key[0] == classIdentity:
-			inherited = append(inherited, strings.Fields(string(record.Value))...)
-		case record.Key[0] == classNode && len(record.Value) >= 8:
+		case isIdentity && string(record.Value) != notAdopted:
+			recorded[cluster] = append(recorded[cluster], strings.Fields(string(record.Value))...)
+		case !damaged && record.Key[0] == classNode && len(record.Value) >= 8:
 			incarnations = append(incarnations, segue.Incarnation(binary.BigEndian.Uint64(record.Value)))
 		}
 	}
 
-	if !recorded {
-		return incarnations, inherited, nil
+	if cookies, found := recorded[id]; found {
+		return incarnations, cookies, nil
+	}
+
+	for _, inherited := range recorded {
+		if len(inherited) == 0 { // this is the latest cluster, because one that records its cookies deletes all earlier records
+			return incarnations, nil, nil
+		}
+
+		cookies = append(cookies, inherited...)
 	}
 
 	return incarnations, cookies, nil
