@@ -3,6 +3,8 @@ package peer
 import (
 	"context"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -16,6 +18,7 @@ type handler func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, 
 // the first request.
 type Mux struct {
 	handlers [endOfMethods]handler
+	requests []reflect.Type
 }
 
 // Serve decodes a request and runs its handler.
@@ -43,6 +46,9 @@ func (m *Mux) Unserved() (methods []Method) {
 	return methods
 }
 
+// Requests returns the types that the handlers decode.
+func (m *Mux) Requests() []reflect.Type { return slices.Clone(m.requests) }
+
 // Handle registers a handler that does not need to know the sender.
 func (op Op[Q, A]) Handle(m *Mux, f func(context.Context, *Q) (*A, error)) {
 	op.HandleFrom(m, func(ctx context.Context, _ segue.NodeID, q *Q) (*A, error) { return f(ctx, q) })
@@ -54,6 +60,7 @@ func (op Op[Q, A]) HandleFrom(m *Mux, f func(context.Context, segue.NodeID, *Q) 
 		panic(fmt.Sprintf("peer: method %d has two handlers", op))
 	}
 
+	m.requests = append(m.requests, reflect.TypeFor[Q]())
 	m.handlers[op] = func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error) {
 		q, err := codec.Decode[Q](body)
 		if err != nil {
