@@ -91,6 +91,9 @@ func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	}
 
 	heirs := c.heirs(partitioned)
+	if !partitioned { // a stopping node would return the leadership at once, and no leader would last long enough to replace it
+		heirs = slices.DeleteFunc(heirs, c.isStopping)
+	}
 
 	switch {
 	case partitioned:
@@ -113,6 +116,11 @@ func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
 
 		return id == c.id || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
 	})
+}
+
+// isStopping reports whether gossip shows that a node was told to stop.
+func (c *Cluster) isStopping(id segue.NodeID) bool {
+	return slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool { return g.Node == id && g.Status == gossip.StatusLeaving })
 }
 
 // sickAmongHealthy reports whether this node is sick, while the healthy voters are a majority and can elect without it.

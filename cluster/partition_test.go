@@ -207,3 +207,37 @@ func TestSickLeaderThatLostItsQuorumDoesNotKeepLeading(t *testing.T) {
 		}
 	})
 }
+
+// A stopping node would return the leadership at once, and no leader would last long enough to replace it.
+func TestSickLeaderTransfersToNoStoppingNode(t *testing.T) {
+	t.Parallel()
+
+	for range 8 { // the order of the voters depends on their random IDs
+		synctest.Test(t, func(t *testing.T) {
+			var sick atomic.Bool
+
+			healthy := cluster.Config{Keys: keys(t), Voters: 3, Profile: func() (p ownership.Profile) { return p }}
+			nodes := simulated(t).voters(t, sickWhile(healthy, &sick, "its store fails"), healthy, healthy)
+			leader, stopping, staying := nodes[0], nodes[1], nodes[2]
+
+			drained := make(chan struct{})
+
+			var leaving sync.WaitGroup
+			defer leaving.Wait()
+			defer close(drained)
+
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+
+			leaving.Go(func() { _ = stopping.LeaveAfter(ctx, func() { <-drained }) }) // it is canceled before it asks to leave
+			time.Sleep(time.Second)
+			sick.Store(true)
+
+			poll(t, "another node leads", func() bool { return leader.Status().Leader != leader.ID() && !leader.Status().Leader.IsZero() })
+
+			if leader.Status().Leader != staying.ID() {
+				t.Error("the stopping node leads")
+			}
+		})
+	}
+}
