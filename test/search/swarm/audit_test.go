@@ -27,9 +27,9 @@ func (w *world) endanger(m *machine) {
 		w.oracle.excuse(w.step.began.Add(-2 * node.DefaultAsyncBound)) // the store may have failed since the step began
 	}
 
-	// A handoff to a shared store commits before its first write. What a node without durability has
+	// A node without durability commits a handoff before the target's store has the shard. What that node has
 	// acknowledged stays volatile until then, unless a bake keeps a second copy.
-	if m.release.storage == shared && m.offline.Load() && !w.step.baking && !w.lastVolatile.Before(m.offlineSince) {
+	if m.release.storage != noStore && m.offline.Load() && !w.step.baking && !w.lastVolatile.Before(m.offlineSince) {
 		w.oracle.excuseBetween(time.Time{}, w.lastVolatile)
 	}
 }
