@@ -41,11 +41,14 @@ func TestPostgres(t *testing.T) {
 	tr.verify()
 }
 
+// ignoringCommit is the release of Segue 0.6.0.
+const ignoringCommit = "c5ac86af"
+
 // An installation of Segue 0.6.0 whose service never opened its database keeps every write on its way there.
 func TestIgnoredDatabase(t *testing.T) {
 	const ignoring = "0.9.1"
 
-	formerChart := buildFormer(t, "c5ac86af", ignoring) // before the other tests begin, whose pods the compiler would starve
+	formerChart := buildFormer(t, ignoringCommit, ignoring) // before the other tests begin, whose pods the compiler would starve
 
 	t.Parallel()
 

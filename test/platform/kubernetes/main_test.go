@@ -15,8 +15,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 // The test binary runs in several roles, each started by the one before: the launcher, the janitor, the tests, and the
@@ -73,7 +71,7 @@ func launch() error {
 		return err
 	}
 
-	if _, err := fleet.Output(context.Background(), fleet.Command{Dir: root, Args: []string{"go", "mod", "download"}}); err != nil {
+	if err := downloadModules(); err != nil {
 		return err
 	}
 
