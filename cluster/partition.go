@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/internal/stepdown"
+	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
@@ -91,8 +92,8 @@ func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	}
 
 	heirs := c.heirs(partitioned)
-	if !partitioned { // a stopping node would return the leadership at once, and no leader would last long enough to replace it
-		heirs = slices.DeleteFunc(heirs, c.isStopping)
+	if !partitioned {
+		heirs = c.lasting(heirs)
 	}
 
 	switch {
@@ -116,6 +117,26 @@ func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
 
 		return id == c.id || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
 	})
+}
+
+// lasting returns the heirs that stay, followed by those that are still draining. One that has drained would return the leadership
+// at once, and no leader would last long enough to replace it.
+func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
+	var staying, draining []segue.NodeID
+
+	for _, id := range heirs {
+		needed := false
+		c.machine.View(func(t *ownership.Table) { needed = membership.Needed(t, id) })
+
+		switch {
+		case !c.isStopping(id):
+			staying = append(staying, id)
+		case needed:
+			draining = append(draining, id)
+		}
+	}
+
+	return append(staying, draining...)
 }
 
 // isStopping reports whether gossip shows that a node was told to stop.

@@ -208,8 +208,24 @@ func TestSickLeaderThatLostItsQuorumDoesNotKeepLeading(t *testing.T) {
 	})
 }
 
-// A stopping node would return the leadership at once, and no leader would last long enough to replace it.
-func TestSickLeaderTransfersToNoStoppingNode(t *testing.T) {
+// beginStop announces a node's stop, and lets it drain. It keeps its vote until the returned function ends the attempt.
+func (r *running) beginStop(t *testing.T) (abandon func()) {
+	t.Helper()
+
+	ctx, cancel := context.WithCancel(t.Context())
+
+	var leaving sync.WaitGroup
+
+	leaving.Go(func() { _ = r.LeaveAfter(ctx, func() { <-ctx.Done() }) }) // it is canceled before it asks to leave
+
+	return func() {
+		cancel()
+		leaving.Wait()
+	}
+}
+
+// A drained node would return the leadership at once, and no leader would last long enough to replace it.
+func TestSickLeaderTransfersToNoDrainedNode(t *testing.T) {
 	t.Parallel()
 
 	for range 8 { // the order of the voters depends on their random IDs
@@ -218,18 +234,12 @@ func TestSickLeaderTransfersToNoStoppingNode(t *testing.T) {
 
 			healthy := cluster.Config{Keys: keys(t), Voters: 3, Profile: func() (p ownership.Profile) { return p }}
 			nodes := simulated(t).voters(t, sickWhile(healthy, &sick, "its store fails"), healthy, healthy)
-			leader, stopping, staying := nodes[0], nodes[1], nodes[2]
+			leader := nodes[0]
+			stopping, staying := nodes[1], nodes[2]
 
-			drained := make(chan struct{})
+			abandon := stopping.beginStop(t)
+			defer abandon()
 
-			var leaving sync.WaitGroup
-			defer leaving.Wait()
-			defer close(drained)
-
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-
-			leaving.Go(func() { _ = stopping.LeaveAfter(ctx, func() { <-drained }) }) // it is canceled before it asks to leave
 			time.Sleep(time.Second)
 			sick.Store(true)
 
@@ -240,4 +250,37 @@ func TestSickLeaderTransfersToNoStoppingNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSickLeaderTransfersToItsDrainingMirrorIfNoOtherVoterRuns(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		var sick atomic.Bool
+
+		healthy := cluster.Config{Keys: keys(t), Voters: 3, Shards: 1, FenceAfter: 30 * lease}
+		healthy.Mirrored = func() []segue.ShardID { return []segue.ShardID{0} }
+		healthy.Profile = func() (p ownership.Profile) { return p }
+		nodes := simulated(t).voters(t, sickWhile(healthy, &sick, "its store fails"), healthy, healthy)
+		leader, mirror := nodes[0], nodes[1]
+
+		poll(t, "the shard has an owner", func() bool { return leader.shards()[0].Owner == leader.ID() })
+		leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
+		leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
+		leader.propose(t, ownership.Open{
+			Session: 1, From: leader.ID(), FromInc: leader.Inc(), To: mirror.ID(), ToInc: mirror.Inc(), Pair: true,
+			Shards: []ownership.ShardEpoch{{Epoch: leader.shards()[0].Epoch}},
+		})
+		leader.propose(t, ownership.Commit{Session: 1, Shards: []ownership.Tally{{}}})
+		time.Sleep(3 * time.Second)
+
+		abandon := mirror.beginStop(t)
+		defer abandon()
+
+		nodes[2].crash(t)
+		time.Sleep(time.Second)
+		sick.Store(true)
+
+		poll(t, "the mirror leads", func() bool { return mirror.Status().Leader == mirror.ID() })
+	})
 }
