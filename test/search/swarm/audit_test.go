@@ -29,7 +29,8 @@ func (w *world) endanger(m *machine) {
 
 	// A node without durability commits a handoff before the target's store has the shard. What that node has
 	// acknowledged stays volatile until then, unless a bake keeps a second copy.
-	if m.release.storage != noStore && m.offline.Load() && !w.step.baking && !w.lastVolatile.Before(m.offlineSince) {
+	canFail := m.release.storage == shared || (m.release.storage == embedded && !w.Files)
+	if canFail && m.offline.Load() && !w.step.baking && !w.lastVolatile.Before(m.offlineSince) {
 		w.oracle.excuseBetween(time.Time{}, w.lastVolatile)
 	}
 }
