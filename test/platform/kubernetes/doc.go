@@ -10,9 +10,10 @@
 //
 //	make kubernetes                   # all tests
 //	make kubernetes TESTS=GoodDeploy  # those that match
-//	go -C test/platform/kubernetes test -tags kubernetes -timeout 1h -parallel 4 -v -run GoodDeploy
+//	go -C test/platform/kubernetes test -tags kubernetes -timeout 1h -parallel 3 -v -run GoodDeploy
 //
-// A test keeps about a third of a processor busy, and a saturated host fails tests. Four run at once; PARALLEL=N changes that.
+// A test keeps about a third of a processor busy, and Kubernetes itself half of one. A saturated host fails tests, so three run
+// at once; PARALLEL=N changes that.
 // The suite has been run only with cgroup v1.
 //
 // A test that fails leaves its pods, events, logs and status in dist/kubernetes/TEST.
