@@ -235,7 +235,7 @@ func TestRestartedOldNodeDoesNotAnswerForItsFormerRun(t *testing.T) {
 		"a restarted new node":       {"new", 8, true},
 	} {
 		readings := []*TurnsResponse{{Start: tt.start}}
-		dropLaterRuns("old", []member{{Member: ownership.Member{Release: tt.release, Start: 7}}}, readings)
+		dropLaterRuns("old", []member{{Release: tt.release, Start: 7}}, readings)
 
 		if kept := readings[0] != nil; kept != tt.kept {
 			t.Errorf("the reading of %s is kept = %t, want %t", name, kept, tt.kept)
