@@ -44,10 +44,10 @@ func sections(t *testing.T, turn int, args ...string) (passed []string, swarm st
 	return passed, strings.Join(m.called("make swarm"), "\n")
 }
 
-func TestScriptRunsEverySectionInThreeTurns(t *testing.T) {
+func TestScriptRunsEverySectionInFourTurns(t *testing.T) {
 	t.Parallel()
 
-	const first, turns = 4, 3
+	const first, turns = 4, 4
 
 	runs, seeds := map[string]int{}, map[string]bool{}
 

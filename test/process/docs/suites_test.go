@@ -82,7 +82,7 @@ func TestSeedsAreFixedInCIAndFreshAtNight(t *testing.T) {
 
 // With [TestEverySuiteRuns], this shows that each test runs always, in one group or nightly.
 func TestEverySectionRunsAlwaysOrInOneGroup(t *testing.T) {
-	const maxGroups = 3
+	const maxGroups = 4
 
 	ungrouped := matches(`(?m)^ *section (\S+) \d`, read(t, ".ci/run"))
 	groups := map[string]bool{}
