@@ -125,15 +125,17 @@ func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
 	var staying, draining []segue.NodeID
 
 	for _, id := range heirs {
-		needed := false
-		c.machine.View(func(t *ownership.Table) { needed = membership.Needed(t, id) })
-
-		switch {
-		case !c.isStopping(id):
+		if !c.isStopping(id) {
 			staying = append(staying, id)
-		case needed:
-			draining = append(draining, id)
+
+			continue
 		}
+
+		c.machine.View(func(t *ownership.Table) {
+			if membership.Needed(t, id) {
+				draining = append(draining, id)
+			}
+		})
 	}
 
 	return append(staying, draining...)
