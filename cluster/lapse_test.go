@@ -23,6 +23,17 @@ func sickWhile(cfg cluster.Config, sick *atomic.Bool, reason string) cluster.Con
 	return cfg
 }
 
+// commitSession records a handoff or a pairing of shard 0 in the log.
+func (r *running) commitSession(t *testing.T, session segue.SessionID, from, to *running, pair bool) {
+	t.Helper()
+
+	r.propose(t, ownership.Open{
+		Session: session, From: from.ID(), FromInc: from.Inc(), To: to.ID(), ToInc: to.Inc(), Pair: pair,
+		Shards: []ownership.ShardEpoch{{Epoch: r.shards()[0].Epoch}},
+	})
+	r.propose(t, ownership.Commit{Session: session, Shards: []ownership.Tally{{}}})
+}
+
 func TestLapsingNodeTellsANewLeaderThatItIsSick(t *testing.T) {
 	t.Parallel()
 
@@ -37,19 +48,11 @@ func TestLapsingNodeTellsANewLeaderThatItIsSick(t *testing.T) {
 		leader := nodes[0]
 		owner, mirror := nodes[1], nodes[2]
 
-		move := func(session segue.SessionID, from, to *running, pair bool) {
-			leader.propose(t, ownership.Open{
-				Session: session, From: from.ID(), FromInc: from.Inc(), To: to.ID(), ToInc: to.Inc(), Pair: pair,
-				Shards: []ownership.ShardEpoch{{Epoch: leader.shards()[0].Epoch}},
-			})
-			leader.propose(t, ownership.Commit{Session: session, Shards: []ownership.Tally{{}}})
-		}
-
 		poll(t, "the shard has an owner", func() bool { return leader.shards()[0].Owner == leader.ID() })
 		leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
-		move(1, leader, owner, false)
+		leader.commitSession(t, 1, leader, owner, false)
 		leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
-		move(2, owner, mirror, true)
+		leader.commitSession(t, 2, owner, mirror, true)
 
 		sick[1].Store(true)
 		poll(t, "the owner lets its lease lapse", owner.Lapsing)

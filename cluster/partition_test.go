@@ -240,7 +240,7 @@ func TestSickLeaderTransfersToNoDrainedNode(t *testing.T) {
 			abandon := stopping.beginStop(t)
 			defer abandon()
 
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // gossip tells the leader of the stop before it falls sick
 			sick.Store(true)
 
 			poll(t, "another node leads", func() bool { return leader.Status().Leader != leader.ID() && !leader.Status().Leader.IsZero() })
@@ -267,18 +267,14 @@ func TestSickLeaderTransfersToItsDrainingMirrorIfNoOtherVoterRuns(t *testing.T) 
 		poll(t, "the shard has an owner", func() bool { return leader.shards()[0].Owner == leader.ID() })
 		leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
 		leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
-		leader.propose(t, ownership.Open{
-			Session: 1, From: leader.ID(), FromInc: leader.Inc(), To: mirror.ID(), ToInc: mirror.Inc(), Pair: true,
-			Shards: []ownership.ShardEpoch{{Epoch: leader.shards()[0].Epoch}},
-		})
-		leader.propose(t, ownership.Commit{Session: 1, Shards: []ownership.Tally{{}}})
-		time.Sleep(3 * time.Second)
+		leader.commitSession(t, 1, leader, mirror, true)
+		time.Sleep(3 * time.Second) // simulated time, in which both followers renew their leases and report their profiles
 
 		abandon := mirror.beginStop(t)
 		defer abandon()
 
 		nodes[2].crash(t)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // gossip tells the leader of the stop before it falls sick
 		sick.Store(true)
 
 		poll(t, "the mirror leads", func() bool { return mirror.Status().Leader == mirror.ID() })
