@@ -50,11 +50,16 @@ func (s *site) interruptRestore(r admin.KeptRestoreRequest, end int) {
 	s.Advance(10 * time.Second)
 }
 
-func (s *site) isStaged(key int) bool {
+// peek reads an account through the second node within a millisecond, which is too short for a delayed link.
+func (s *site) peek(key int) (view, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Millisecond)
 	defer cancel()
 
-	_, err := node.Call[view](ctx, s.nodes[1].Node, address(key), get{})
+	return node.Call[view](ctx, s.nodes[1].Node, address(key), get{})
+}
+
+func (s *site) isStaged(key int) bool {
+	_, err := s.peek(key)
 
 	return err != nil && strings.Contains(err.Error(), "waits for a restore")
 }

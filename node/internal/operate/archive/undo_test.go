@@ -147,17 +147,15 @@ func TestUndoLeavesUntouchedProcessesAlone(t *testing.T) {
 	})
 }
 
-// interrupt kills the node of a restore once that has staged a process.
-func (s *site) interrupt(r admin.KeptRestoreRequest) {
+// interrupt kills the node of a restore once that has started one of the accounts before end, whose limit is then 1.
+func (s *site) interrupt(r admin.KeptRestoreRequest, end int) {
 	memnet.Of(s.Cluster).Delay(func(_, _ netip.Addr) time.Duration { return 10 * time.Millisecond })
 
 	victim := s.nodes[2]
 	go victim.Admin().RestoreKept(s.t.Context(), r, nil)
 
-	watch := admin.DiffRequest{BackupRef: beforeBad, Keys: []string{address(0), address(1), address(2), address(3)}}
-
-	for range 5000 {
-		if d, err := s.admin().DiffBackup(s.t.Context(), watch, nil); err == nil && d.Unknown > 0 {
+	for key := range 60_000 {
+		if v, err := s.peek(key % end); err == nil && v.Limit == 1 {
 			s.Kill(victim)
 			s.Advance(time.Minute)
 
@@ -165,7 +163,7 @@ func (s *site) interrupt(r admin.KeptRestoreRequest) {
 		}
 	}
 
-	s.t.Fatal("the restore has staged no process")
+	s.t.Fatal("the restore has started no process")
 }
 
 func TestInterruptedRestoreIsResumedAndUndone(t *testing.T) {
@@ -176,7 +174,7 @@ func TestInterruptedRestoreIsResumedAndUndone(t *testing.T) {
 		s.list()
 
 		request := admin.KeptRestoreRequest{BackupRef: beforeBad, Changed: []string{"account.Limit"}}
-		s.interrupt(request)
+		s.interrupt(request, 300)
 
 		r := s.restore(request)
 		s.want(0, 300, view{Limit: 1})
