@@ -119,10 +119,12 @@ RACE_TAGS ?= programs,scenarios
 # Clearing the shadow of a buffer in place is cheaper than mapping it again.
 race: export GORACE ?= atexit_sleep_ms=0 clear_shadow_mmap_threshold=4194304
 race race-build: export CGO_ENABLED = 1
+# The uninstrumented packages would otherwise allocate without telling the detector, which then reports races on reused memory.
+race race-build: export GOEXPERIMENT = nosizespecializedmalloc
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
 	packages=$$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)); [ -n "$$packages" ] || echo 'no test in $(PKG) starts a goroutine'; \
 	[ -z "$$packages" ] || $(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=45m -skip='$(LONG)' \
-	  -exec '"$(CURDIR)/.ci/race-exec" env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
+	  -exec '"$(CURDIR)/.ci/race-exec" env GOEXPERIMENT= CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
 	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
 
 .PHONY: race-build
