@@ -124,6 +124,22 @@ section idle 5 bash -c 'until grep -q ^busy dist/two/times; do sleep 0.1; done; 
 	}
 }
 
+// A suite that keeps the processors busy has ended before another suite with real processes starts.
+func TestScriptRunsBusySuitesAlone(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, nil)
+	m.stubTools("none")
+	m.stub("make", `sleep 0.5; echo "end $1" >>"`+m.calls+`"`)
+
+	output, _ := m.run("bash", ".ci/run", "programs", "e2e", "passing", "passivation")
+
+	calls, want := m.called("make", "end"), []string{"make programs", "end programs", "make e2e", "end e2e"}
+	if len(calls) != 2*len(want) || !slices.Equal(calls[:len(want)], want) {
+		t.Errorf("the calls are %q, want %q and then the two other suites:\n%s", calls, want, output)
+	}
+}
+
 // A running .ci/check keeps its failures if .ci/run starts meanwhile, and a second .ci/check is refused. The stub of make
 // starts both in the section that follows the failed tests.
 func TestScriptIsNotDisturbedByAnother(t *testing.T) {
