@@ -61,13 +61,11 @@ func TestDemo(t *testing.T) {
 func demoSmall(t *testing.T, programs string) {
 	t.Helper()
 
-	ctx, cancel := context.WithTimeout(t.Context(), demoTimeout)
-	defer cancel()
-
 	logs, file := filepath.Join(t.TempDir(), "logs"), filepath.Join(t.TempDir(), "out.json")
 	a, out, errs := testApp(nil)
 
-	code := a.run(ctx, []string{
+	// The demonstration fails by itself if a step stalls. A limit on all steps together would judge the machine's speed.
+	code := a.run(t.Context(), []string{
 		"demo", "--programs", programs, "--nodes", "1", "--processes", "60", "--requests-per-second", "200", "--to", "2.0.0",
 		"--json", file, "--keep-logs", logs, "-o", "json",
 	})
