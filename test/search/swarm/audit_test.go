@@ -31,7 +31,7 @@ func (w *world) endanger(m *machine) {
 	// acknowledged stays volatile until then, unless a bake keeps a second copy.
 	canFail := m.release.storage == shared || (m.release.storage == embedded && !w.Files)
 	if canFail && m.offline.Load() && !w.step.baking && !w.lastVolatile.Before(m.offlineSince) {
-		w.oracle.excuseBetween(time.Time{}, w.lastVolatile)
+		w.oracle.allow(excuse{newest: w.lastVolatile, only: m.name})
 	}
 }
 

@@ -28,7 +28,7 @@ type oracle struct {
 	repeated  map[string]bool                 // entries that were seen twice
 	doubts    []doubt
 	excuses   []excuse
-	losses    map[lossID]time.Time // when the record was first seen
+	losses    map[lossID]loss
 }
 
 // A transfer must have an entry at its sender and an echo at its receiver, or neither.
@@ -51,7 +51,10 @@ type excuse struct {
 	at     time.Time
 	oldest time.Time // earlier writes are safe
 	newest time.Time // later writes are safe, unless this is zero
+	only   string    // the shards of other machines are safe, unless this is empty
 }
+
+func (e excuse) allows(l loss) bool { return e.only == "" || e.only == l.machine }
 
 func (e excuse) covers(written time.Time) bool {
 	return !written.Before(e.oldest) && (e.newest.IsZero() || !written.After(e.newest))
@@ -62,10 +65,16 @@ type lossID struct {
 	shard segue.ShardID
 }
 
+// A loss is what the oracle keeps of a loss record.
+type loss struct {
+	seen    time.Time // when the record was first seen
+	machine string    // empty if the record has no name for the failed node
+}
+
 func newOracle(j *journal, shards uint32) *oracle {
 	return &oracle{
 		journal: j, shards: shards, known: map[string]map[string]time.Time{}, transfers: map[string]transfer{},
-		origins: map[string]transfer{}, repeated: map[string]bool{}, losses: map[lossID]time.Time{}, written: map[string]time.Time{},
+		origins: map[string]transfer{}, repeated: map[string]bool{}, losses: map[lossID]loss{}, written: map[string]time.Time{},
 		posted: map[string]time.Time{},
 	}
 }
@@ -163,10 +172,16 @@ func (o *oracle) excuse(oldest time.Time) { o.excuseBetween(oldest, time.Time{})
 
 // excuseBetween allows the loss of writes that were made between the given times.
 func (o *oracle) excuseBetween(oldest, newest time.Time) {
+	o.allow(excuse{oldest: oldest, newest: newest})
+}
+
+// allow adds an excuse that arises now.
+func (o *oracle) allow(e excuse) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	o.excuses = append(o.excuses, excuse{time.Now(), oldest, newest})
+	e.at = time.Now()
+	o.excuses = append(o.excuses, e)
 }
 
 func (o *oracle) hasLosses() bool {
@@ -187,10 +202,11 @@ func (o *oracle) reported(records []admin.Loss, since time.Time) {
 			continue
 		}
 
-		o.losses[id] = time.Now()
+		name, _ := segue.ParseNodeName(l.Node)
+		o.losses[id] = loss{time.Now(), name.Host}
 		o.journal.notef("loss record: %+v", l)
 
-		if !slices.ContainsFunc(o.excuses, func(e excuse) bool { return !e.at.Before(since) }) {
+		if !slices.ContainsFunc(o.excuses, func(e excuse) bool { return !e.at.Before(since) && e.allows(o.losses[id]) }) {
 			o.journal.violatef("needless loss", "shard %d of %s is reported lost, although nothing could destroy it", l.Shard, l.Node)
 		}
 	}
@@ -198,13 +214,18 @@ func (o *oracle) reported(records []admin.Loss, since time.Time) {
 
 // recorded reports whether a loss record could cover a write to one of the addresses.
 func (o *oracle) recorded(written time.Time, addresses ...string) bool {
-	for id, seen := range o.losses {
-		if !seen.Before(written) && slices.ContainsFunc(addresses, func(a string) bool { return o.shard(a) == id.shard }) {
-			return true
+	return len(o.records(written, addresses...)) > 0
+}
+
+// records returns the losses that could cover a write to one of the addresses.
+func (o *oracle) records(written time.Time, addresses ...string) (found []loss) {
+	for id, l := range o.losses {
+		if !l.seen.Before(written) && slices.ContainsFunc(addresses, func(a string) bool { return o.shard(a) == id.shard }) {
+			found = append(found, l)
 		}
 	}
 
-	return false
+	return found
 }
 
 // unfinished returns an error for a transfer that has only one of its halves.
@@ -235,10 +256,13 @@ func (o *oracle) judge() {
 	defer o.mu.Unlock()
 
 	for _, d := range o.doubts {
+		records := o.records(d.written, d.addresses...)
+		excused := func(e excuse) bool { return e.covers(d.written) && slices.ContainsFunc(records, e.allows) }
+
 		switch {
-		case !o.recorded(d.written, d.addresses...):
+		case len(records) == 0:
 			o.journal.violatef(d.rule, "%s; shard %d has no loss record", d.text, o.shard(d.addresses[0]))
-		case d.rule == "lost write" && !slices.ContainsFunc(o.excuses, func(e excuse) bool { return e.covers(d.written) }):
+		case d.rule == "lost write" && !slices.ContainsFunc(o.excuses, excused):
 			o.journal.violatef(d.rule, "%s; no fault allowed the loss of a write of that time", d.text)
 		}
 	}
@@ -256,8 +280,8 @@ func (o *oracle) restored(began time.Time) {
 	}
 
 	// The indexes of loss records start again.
-	for id, seen := range maps.Clone(o.losses) {
+	for id, l := range maps.Clone(o.losses) {
 		delete(o.losses, id)
-		o.losses[lossID{id.index + 1<<32, id.shard}] = seen
+		o.losses[lossID{id.index + 1<<32, id.shard}] = l
 	}
 }
