@@ -119,12 +119,16 @@ func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
 	})
 }
 
-// lasting returns the heirs that stay, followed by those that are still draining. One that has drained would return the leadership
-// at once, and no leader would last long enough to replace it.
+// lasting returns the heirs that stay, followed by those that are still draining. One that has drained or withdrawn would return the
+// leadership at once, and no leader would last long enough to replace it.
 func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
 	var staying, draining []segue.NodeID
 
 	for _, id := range heirs {
+		if m := c.record(id); c.profiles.of(&m).Withdrawn {
+			continue
+		}
+
 		if !c.isStopping(id) {
 			staying = append(staying, id)
 

@@ -280,3 +280,43 @@ func TestSickLeaderTransfersToItsDrainingMirrorIfNoOtherVoterRuns(t *testing.T) 
 		poll(t, "the mirror leads", func() bool { return mirror.Status().Leader == mirror.ID() })
 	})
 }
+
+// After a failed drain, a node resigns while it still owns shards. If the sick node returned the leadership to it, no leader would
+// last long enough to remove its vote, and its exit would end the quorum.
+func TestSickLeaderTransfersToNoResigningNode(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		var sick atomic.Bool
+
+		healthy := cluster.Config{Keys: keys(t), Voters: 3, Shards: 1, FenceAfter: 10 * time.Second}
+		healthy.Profile = func() (p ownership.Profile) { return p }
+		nodes := simulated(t).voters(t, sickWhile(healthy, &sick, "its store fails"), healthy, healthy)
+		survivor, stopping := nodes[0], nodes[1]
+
+		poll(t, "the shard has an owner", func() bool { return survivor.shards()[0].Owner == survivor.ID() })
+		survivor.commitSession(t, 1, survivor, stopping, false)
+		time.Sleep(3 * time.Second) // simulated time, in which both followers renew their leases and report their profiles
+
+		abandon := stopping.beginStop(t)
+
+		nodes[2].crash(t)
+		time.Sleep(time.Second) // gossip tells the leader of the stop before it falls sick
+		sick.Store(true)
+		time.Sleep(2 * healthy.FenceAfter) // the draining node takes the leadership, and fences the dead one
+		abandon()
+		stopping.Withdraw(t.Context())
+
+		if err := stopping.Resign(t.Context()); err != nil {
+			t.Errorf("the stopping node failed to resign: %v", err)
+		}
+
+		stopping.crash(t)
+		sick.Store(false)
+		time.Sleep(healthy.FenceAfter) // a leader without a quorum steps down meanwhile
+
+		if survivor.Status().Leader != survivor.ID() {
+			t.Error("the survivor does not lead")
+		}
+	})
+}
