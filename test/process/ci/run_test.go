@@ -124,17 +124,17 @@ section idle 5 bash -c 'until grep -q ^busy dist/two/times; do sleep 0.1; done; 
 	}
 }
 
-// A suite that keeps the processors busy has ended before another suite with real processes starts.
-func TestScriptRunsBusySuitesAlone(t *testing.T) {
+// A suite that compiles and runs programs has ended before another suite with real processes starts.
+func TestScriptRunsCompilingSuitesAlone(t *testing.T) {
 	t.Parallel()
 
 	m := newMachine(t, nil)
 	m.stubTools("none")
 	m.stub("make", `sleep 0.5; echo "end $1" >>"`+m.calls+`"`)
 
-	output, _ := m.run("bash", ".ci/run", "programs", "e2e", "passing", "passivation")
+	output, _ := m.run("bash", ".ci/run", "installed", "programs", "e2e", "passivation")
 
-	calls, want := m.called("make", "end"), []string{"make programs", "end programs", "make e2e", "end e2e"}
+	calls, want := m.called("make", "end"), []string{"make installed", "end installed", "make programs", "end programs"}
 	if len(calls) != 2*len(want) || !slices.Equal(calls[:len(want)], want) {
 		t.Errorf("the calls are %q, want %q and then the two other suites:\n%s", calls, want, output)
 	}
