@@ -22,7 +22,7 @@ func TestExcuseOfOneMachine(t *testing.T) {
 			o := newOracle(j, 1)
 
 			o.acknowledged(account, "entry")
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated time; a write counts as lost only if the read began after it
 			o.allow(excuse{only: "m1"})
 			o.reported([]admin.Loss{{Index: 1, Node: "bank_1.0.0@" + failed}}, j.began)
 			o.observe(account, statement{}, time.Now())

@@ -168,12 +168,7 @@ func (o *oracle) doubt(rule string, written time.Time, text, address string) {
 }
 
 // excuse allows the loss of writes that were made since the given time.
-func (o *oracle) excuse(oldest time.Time) { o.excuseBetween(oldest, time.Time{}) }
-
-// excuseBetween allows the loss of writes that were made between the given times.
-func (o *oracle) excuseBetween(oldest, newest time.Time) {
-	o.allow(excuse{oldest: oldest, newest: newest})
-}
+func (o *oracle) excuse(oldest time.Time) { o.allow(excuse{oldest: oldest}) }
 
 // allow adds an excuse that arises now.
 func (o *oracle) allow(e excuse) {

@@ -344,7 +344,7 @@ func (w *sickWorld) crashEverything() {
 	w.restartBounds(lead + 2*time.Second)
 	w.after(lead, func() {
 		w.notef("FAULT all nodes crash; syncs have taken %v for %v", sync, lead.Round(time.Millisecond))
-		w.oracle.excuseBetween(time.Now().Add(-node.DefaultAsyncBound-2*(sync+syncTime)), time.Now())
+		w.oracle.allow(excuse{oldest: time.Now().Add(-node.DefaultAsyncBound - 2*(sync+syncTime)), newest: time.Now()})
 		w.powerLoss(w.faults)
 
 		for _, m := range w.machines {
