@@ -63,6 +63,7 @@ func (e excuse) covers(written time.Time) bool {
 type lossID struct {
 	index uint64
 	shard segue.ShardID
+	node  string // a new cluster repeats the indexes of an earlier one
 }
 
 // A loss is what the oracle keeps of a loss record.
@@ -192,7 +193,7 @@ func (o *oracle) reported(records []admin.Loss, since time.Time) {
 	defer o.mu.Unlock()
 
 	for _, l := range records {
-		id := lossID{l.Index, l.Shard}
+		id := lossID{l.Index, l.Shard, l.Node}
 		if _, seen := o.losses[id]; seen || l.Stranded {
 			continue
 		}
@@ -277,6 +278,6 @@ func (o *oracle) restored(began time.Time) {
 	// The indexes of loss records start again.
 	for id, l := range maps.Clone(o.losses) {
 		delete(o.losses, id)
-		o.losses[lossID{id.index + 1<<32, id.shard}] = l
+		o.losses[lossID{id.index + 1<<32, id.shard, id.node}] = l
 	}
 }
