@@ -103,7 +103,7 @@ scenarios: ## run the longer scenarios with whole clusters, and the small search
 	$(GO) test -tags scenarios -timeout=15m $(TEST_FLAGS) $(SCENARIOS)
 
 programs: ## run the tests that compile programs, or run the demo or a benchmark
-	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/process/docs ./test/process/ci
+	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/internal/bench ./node ./test/process/docs ./test/process/ci
 
 .PHONY: repeat
 repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=on adds a busy loop on each processor
@@ -207,7 +207,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/autorollout ./test/scenario/passivation ./cmd/segue/bench
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/autorollout ./test/scenario/passivation ./cmd/segue/internal/bench
 
 .PHONY: surroundings
 surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
@@ -224,10 +224,10 @@ passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited
 .PHONY: redis
 redis: ## compare the kv example with redis-server, and test the benchmarks' Redis replica; each starts its own server
 	$(EXTERNAL) test -tags peers -count=1 -timeout=5m ./redis
-	$(GO) test -tags peers -count=1 -run TestReplicatedWrites ./cmd/segue/bench
+	$(GO) test -tags peers -count=1 -run TestReplicatedWrites ./cmd/segue/internal/bench
 
 peers: ## test the systems that the benchmarks compare with; needs redis-server and erlang-base
-	$(GO) test -tags peers -run TestPeers -count=1 ./cmd/segue/bench
+	$(GO) test -tags peers -run TestPeers -count=1 ./cmd/segue/internal/bench
 
 .PHONY: fanout
 fanout: ## compare streams with centrifuge; needs redis-server and a quiet machine
@@ -244,7 +244,7 @@ bench: ## run the benchmarks, with output for benchstat
 .PHONY: bench-deploy
 bench-deploy: ## compare whole deploys of PROCESSES carts with those of Segue 0.6.0, RUNS times; needs a quiet machine
 	rm -rf dist/baseline && mkdir -p dist/baseline && git archive c5ac86af | tar -x -C dist/baseline
-	cp cmd/segue/bench/cart.go cmd/segue/bench/workload.go dist/baseline/cmd/segue/bench # both versions run the same service
+	cp cmd/segue/internal/bench/cart.go cmd/segue/internal/bench/workload.go dist/baseline/cmd/segue/bench # both versions run the same service
 	$(GO) -C dist/baseline build -o ../segue-baseline ./cmd/segue && rm -rf dist/baseline
 	$(GO) run ./cmd/segue bench deploy --baseline dist/segue-baseline --processes $(or $(PROCESSES),200000) --runs $(or $(RUNS),5) \
 	  --json dist/deploy.json

@@ -48,7 +48,7 @@ const (
 	LeaseUnknown LeaseState = "unknown" // no report from a leader
 )
 
-// Flag is a condition of a node that needs attention. Package cluster/membership lists the codes, except "slow".
+// Flag is a condition of a node that needs attention. Package internal/cluster/membership lists the codes, except "slow".
 type Flag struct {
 	Code string `json:"code"`
 	Text string `json:"text"` // description and remedy, on one line

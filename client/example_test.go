@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/segue-cluster/segue/client"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node"
 )
 

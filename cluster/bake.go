@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/rollout"
 )
 
 // extendBake returns the table from which the next step of a rollout is derived. While the gates hold the bake, which they do

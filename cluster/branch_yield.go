@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/timeline"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/timeline"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )

@@ -7,12 +7,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/consensus"
-	"github.com/segue-cluster/segue/cluster/cookie"
-	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
-	"github.com/segue-cluster/segue/cluster/internal/timeline"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/cluster/cookie"
+	"github.com/segue-cluster/segue/internal/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/timeline"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )

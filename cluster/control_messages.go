@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // envelope is the body of a Request frame.

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/cookie"
-	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/cookie"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // cookieBody asks a node to perform one step of a cookie rotation.

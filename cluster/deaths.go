@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/deathwatch"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // deathEvery is the interval between checks of the liveness locks of the nodes on this machine. A liveness lock is

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/history"
 )
 
 // followBatch is the largest number of events that [Follower.Next] takes from the

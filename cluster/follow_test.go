@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/history"
 )
 
 // Every node reports the same log events with the same indexes, so a reader that switches nodes sees each exactly

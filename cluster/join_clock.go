@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
 
 // maxClockWitnesses limits the peers whose clocks a restarted sole voter reads.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/consensus"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A restarted voter wins its election, but needs longer than the timeout of a Raft call to apply its log. The test

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Lineage is what the log shows about where the state of a shard is stored.

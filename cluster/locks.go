@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/segue-cluster/segue/cluster/deathwatch"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 )
 
 // locks holds this incarnation's liveness locks: file locks whose release proves its death to peers on the same

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/deathwatch"
+	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
 )
 
 // With systemd's PrivateTmp, a node cannot see the locks in another one's temporary directory.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A phaseClock measures how long a rollout phase has lasted, such as a bake or the pause after a stage. The table

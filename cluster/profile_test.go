@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A node may finish its check while its report of "unchecked" is in flight. It must not

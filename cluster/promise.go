@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A promise commits a new node to forming a cluster with only one founder, the node that bootstraps Raft. A

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/consensus"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A RecoveryPlan is the state of a cluster before or after [Cluster.Recover].

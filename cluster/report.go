@@ -3,7 +3,7 @@ package cluster
 import (
 	"cmp"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/membership"
+	"github.com/segue-cluster/segue/internal/cluster/membership"
 )
 
 // copyDir copies a data directory as an administrator would, of a node that does

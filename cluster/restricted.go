@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // memberProfile is a profile as the leader passes it on with a lease.

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 )
 
 // sealInfo separates the sealing key from the gossip key. It is part of the stored format.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // maxNamedSeeds is the number of pending seeds that an error lists.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
 
 // StoredName returns the name of the cluster that a data directory belongs to, or "" if it

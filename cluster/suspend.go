@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/segue-cluster/segue/cluster/internal/succession"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // suspend returns the commands that suspend hosts which have withdrawn or whose leases have expired, and resume those

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/voters"
+	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
 // unreliableFor is how long a poll that a running node has missed counts against the leader's links.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
 )
 
 func TestMissingCountsFromTheLastRun(t *testing.T) {

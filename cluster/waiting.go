@@ -9,8 +9,8 @@ import (
 	"strconv"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/net/transport"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // docs/internals/handoff.md: if a source is partitioned from Raft before its Commit, and then dies or is suspended, the

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Open implements [Arbiter].

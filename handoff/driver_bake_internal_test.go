@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // baked moves every shard to node B and leaves mirrors at node A.

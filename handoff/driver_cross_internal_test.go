@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Two nodes exchange their shards under load, over connections that break. Each is a source and a target at once.

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

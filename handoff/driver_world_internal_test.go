@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/shardstate"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 )
 
 func TestAdvertiseByInterfaceOrRange(t *testing.T) {

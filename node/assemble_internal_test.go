@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/store"
 )
@@ -49,7 +49,7 @@ type Config struct {
 	Kinds []Kind
 	// StateLock is the content of state.lock, embedded in the program. The node refuses to
 	// start if Kinds do not match it; see package
-	// [github.com/segue-cluster/segue/handoff/schema/lock]. Default: no check.
+	// [github.com/segue-cluster/segue/internal/schema/lock]. Default: no check.
 	StateLock string
 	// ChangedRoutes gives a reason for each route, RPC method or live endpoint that this release removes, or makes reject more
 	// requests, so that the gate "errors" lets it. Keys are names as in "segue rollout status", such as "POST /login". As with

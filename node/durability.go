@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/history"
 	"github.com/segue-cluster/segue/node"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/release"
 	"github.com/segue-cluster/segue/node/internal/storage"
-	"github.com/segue-cluster/segue/takeover"
+	"github.com/segue-cluster/segue/node/internal/takeover"
 )
 
 // A Node is one instance of the application. It is a member of the cluster, hosts processes

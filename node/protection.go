@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/text/input"
 )
 

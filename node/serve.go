@@ -20,7 +20,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/inflight"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
-	"github.com/segue-cluster/segue/takeover"
+	"github.com/segue-cluster/segue/node/internal/takeover"
 )
 
 // listeners are the HTTP ports of a node.

@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/takeover"
+	"github.com/segue-cluster/segue/node/internal/takeover"
 )
 
 // readyEvery is how often a starting node checks whether it is ready.

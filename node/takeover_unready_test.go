@@ -7,7 +7,7 @@ import (
 
 	freeports "github.com/segue-cluster/segue/internal/testkit/ports"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/takeover"
+	"github.com/segue-cluster/segue/node/internal/takeover"
 )
 
 // After a reboot, an instance whose cluster has moved on starts first and waits for a leader.

@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguemap"
 	"github.com/segue-cluster/segue/seguetest"

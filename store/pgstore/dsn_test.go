@@ -50,7 +50,7 @@ func TestUnreachableDatabase(t *testing.T) {
 
 func TestLibrariesDoNotLinkTheDriver(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps",
-		"./node", "./admin", "./client", "./seguemap", "./seguetest", "./store/diskstore", "./store/memstore", "./store/storetest", "./examples/minimal")
+		"./node", "./admin", "./client", "./seguemap", "./seguetest", "./store/memstore", "./store/storetest", "./examples/minimal")
 	cmd.Dir = "../.."
 
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "github.com/jackc") {

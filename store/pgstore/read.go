@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/store/format"
 	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/internal/format"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/store/format"
 	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/internal/format"
 )
 
 // Error codes of segue_write_v1, the SQL function in schema.sql that applies a write.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 func TestNotes(t *testing.T) {

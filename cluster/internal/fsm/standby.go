@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A mirrorSwitch is the replacement of a mirror by a standby that has a complete copy. The owner logs it as

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // formerStorage records the storage type of incarnations that may still own shards although their node has joined

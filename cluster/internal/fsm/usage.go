@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Usage is what the log records about whether a shard holds processes. It changes when the owner announces the

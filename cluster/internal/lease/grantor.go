@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A Grantor is the leader's record of which members may serve, and until when. It is safe for concurrent use.

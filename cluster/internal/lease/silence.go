@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // MaxListenGap is the most that one pause of the leader counts toward a member's silence.

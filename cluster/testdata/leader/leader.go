@@ -9,10 +9,10 @@ import (
 	"weak"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // These aliases export the types of package succession.

@@ -1,8 +1,8 @@
 package protocol
 
 import (
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Comparisons in the exploration: unless a mutation has damaged a copy, none may find a mismatch.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/retransmit"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // leaderActions: what the leader may do about node x and a shard, by its table

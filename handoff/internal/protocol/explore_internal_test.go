@@ -5,7 +5,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // docs/internals/verification.md: I1 to I11 hold in every state that one process can

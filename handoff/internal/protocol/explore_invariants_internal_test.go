@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // check is I2 and I3, in every state.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Complete searches of up to 100,000 states, which are too slow for every run of the tests.

@@ -5,7 +5,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A panic beside a fault, beside a second write to a store, and beside passivation.

@@ -2,8 +2,8 @@ package protocol
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Parking in the exploration: node A stops, and gives node B a process that B cannot read, either

@@ -5,7 +5,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 func exploreLargePatches(t *testing.T) {

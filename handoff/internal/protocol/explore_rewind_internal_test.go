@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Whenever a shared store goes back in time, it has every acknowledged write again once the nodes

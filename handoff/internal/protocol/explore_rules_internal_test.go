@@ -5,9 +5,9 @@ package protocol
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // docs/internals/verification.md: without any one of its rules

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // durablePlans returns every kind of session on both stores. The clients must differ in their

@@ -1,6 +1,6 @@
 package protocol
 
-import "github.com/segue-cluster/segue/cluster/ownership"
+import "github.com/segue-cluster/segue/internal/cluster/ownership"
 
 // leaseActions: the leader suspends a node whose lease has ended, and lets it
 // resume when it hears it again.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 func TestExploreRestarts(t *testing.T) { exploreRestartPlans(t, 2) }

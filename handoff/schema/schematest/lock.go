@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 	"github.com/segue-cluster/segue/internal/stateprobe"
 	"github.com/segue-cluster/segue/internal/text/input"
 )

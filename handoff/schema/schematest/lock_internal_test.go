@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 // The package cannot refer to types declared in its tests. The guard must omit them and every type that contains
@@ -29,7 +29,7 @@ const source = `package schematest
 import (
 	"time"
 
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 	"github.com/segue-cluster/segue/handoff/section"
 )
 
@@ -51,7 +51,7 @@ func TestGuard(t *testing.T) {
 		want, lacks  []string
 	}{
 		{"all types", source + "type Item struct{ Name string }\n", []string{
-			`import lock "github.com/segue-cluster/segue/handoff/schema/lock"`, `import time "time"`, "func _(x *Item)",
+			`import lock "github.com/segue-cluster/segue/internal/schema/lock"`, `import time "time"`, "func _(x *Item)",
 			"func _(x *lock.Fixture)", "Made  time.Time", "Large section.Map[string, Item]", "Sum  [32]uint8",
 		}, nil},
 		{"a type of tests", source, []string{"func _(x *lock.Fixture)", "the program guard Cart:"}, []string{"x *Cart", "Item", `"time"`}},

@@ -13,9 +13,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/file/fsync"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/diskstore"
 )
 
 // A checkpoint in format 2 is a file of the embedded store. The processes of each shard form one byte stream,

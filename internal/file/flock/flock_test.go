@@ -11,8 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/segue-cluster/segue/cluster/consensus"
-	"github.com/segue-cluster/segue/store/diskstore"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 )
 
 // Simulated time makes the wait for a lock end before the child process that holds it can call exec.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Log is a node's access to the replicated table. *cluster.Cluster implements it.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // unheldWait is the wait after each stage that an [Ordering] appends to those that an operator holds.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/notes/notestest"
 )
@@ -144,7 +144,7 @@ func TestOnlyTheTableHandlesRawNotes(t *testing.T) {
 	}
 
 	tree, checked := os.DirFS(root), 0
-	allowed := []string{"internal/shard/notes", "cluster/ownership", "cluster/internal/fsm"}
+	allowed := []string{"internal/shard/notes", "internal/cluster/ownership", "cluster/internal/fsm"}
 
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {

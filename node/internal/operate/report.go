@@ -3,7 +3,7 @@ package operate
 import (
 	"context"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/operate/collector"
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )

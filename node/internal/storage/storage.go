@@ -6,8 +6,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/checkpoint"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/storage/coldstart"
@@ -16,7 +17,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/storage/recall"
 	"github.com/segue-cluster/segue/node/internal/storage/retain"
 	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/diskstore"
 )
 
 // Config holds the settings of the subsystem.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cmd/segue/gauge"
 	"github.com/segue-cluster/segue/internal/base/histogram"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/gauge"
 )
 
 var judgeTimes = flag.Bool("judge-times", false, "fail if elections or writes take too long; needs a quiet machine")

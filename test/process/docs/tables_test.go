@@ -77,8 +77,8 @@ func TestExitCodesAreDocumented(t *testing.T) {
 }
 
 func TestStatesOfMembersAreDocumented(t *testing.T) {
-	there := matches(`(?m)^\t\w+ +Code = "(\w+)"`, sources(t, "cluster/membership/", "Code = ")...)
-	for state := range matches(`return "(\w+)"`, section(t, "cluster/membership/view.go", "func (m *Member) State() string {")) {
+	there := matches(`(?m)^\t\w+ +Code = "(\w+)"`, sources(t, "internal/cluster/membership/", "Code = ")...)
+	for state := range matches(`return "(\w+)"`, section(t, "internal/cluster/membership/view.go", "func (m *Member) State() string {")) {
 		there[state] = true
 	}
 
@@ -89,5 +89,5 @@ func TestStatesOfMembersAreDocumented(t *testing.T) {
 
 func TestEventsAreDocumented(t *testing.T) {
 	same(t, "events", firstCells(section(t, diagnostics, "## Events")),
-		matches(`(?m)^\t\w+ +Type = "([a-z_.]+)"`, sources(t, "cluster/history/", "Type = ")...))
+		matches(`(?m)^\t\w+ +Type = "([a-z_.]+)"`, sources(t, "internal/cluster/history/", "Type = ")...))
 }

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/segue-cluster/segue/cmd/segue/demo"
 	v100 "github.com/segue-cluster/segue/examples/donation/v1.0.0/service"
 	v200 "github.com/segue-cluster/segue/examples/donation/v2.0.0/service"
+	"github.com/segue-cluster/segue/internal/testkit/demo"
 	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store/pgstore"

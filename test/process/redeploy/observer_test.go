@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/voters"
+	"github.com/segue-cluster/segue/internal/cluster/voters"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 

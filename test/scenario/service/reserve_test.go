@@ -12,10 +12,10 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/diskstore"
 	"github.com/segue-cluster/segue/store/memstore"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/membership"
+	"github.com/segue-cluster/segue/internal/cluster/membership"
 )
 
 // detour bounds the time until two partitioned nodes communicate through a relay.

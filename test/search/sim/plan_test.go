@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node"
 )
 

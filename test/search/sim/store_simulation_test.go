@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 

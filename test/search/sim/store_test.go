@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/memstore"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 )
 
 // withStaging adds another installation on the database to a fifth of the seeds. It has its own source of random numbers, so

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/cluster/rollout"
 )
 
 // rollIntoExtendedTrial is [world.roll] for a rollout that the leader treats as automatic. The rollout completes after a short

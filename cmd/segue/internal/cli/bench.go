@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/segue-cluster/segue/cmd/segue/bench"
+	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/segue-cluster/segue/cmd/segue/bench"
+	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
 )
 
 func newBenchDeploy(a *app) *cobra.Command {

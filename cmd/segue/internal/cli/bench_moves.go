@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/segue-cluster/segue/cmd/segue/bench"
+	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 )
 

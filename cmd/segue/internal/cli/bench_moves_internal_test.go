@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/cmd/segue/bench"
+	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
 )
 
 func TestMovesAsTableAndPlot(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/cmd/segue/bench"
+	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
 )
 
 // The built program runs a benchmark: it starts copies of itself as nodes, and kills one.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/segue-cluster/segue/cmd/segue/demo"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
+	"github.com/segue-cluster/segue/internal/testkit/demo"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cmd/segue/demo"
+	"github.com/segue-cluster/segue/internal/testkit/demo"
 )
 
 func TestDemoOutcomes(t *testing.T) {

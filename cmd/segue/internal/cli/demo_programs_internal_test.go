@@ -22,8 +22,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cmd/segue/demo"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/testkit/demo"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
+	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
 
 type recoverFlags struct {

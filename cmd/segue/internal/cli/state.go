@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 // maxLock is the size of the largest state.lock that is read, in bytes.

@@ -18,7 +18,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/evolve"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 func newStateFreeze(a *app) *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 func write(t *testing.T, name, text string) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 // A statePlan describes how one kind is converted in a rollout and in its rollback.

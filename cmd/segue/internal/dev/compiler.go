@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/segue-cluster/segue/handoff/schema/lock"
 	"github.com/segue-cluster/segue/internal/devmode"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 // A compiler builds one main package.

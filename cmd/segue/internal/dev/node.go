@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cmd/segue/child"
+	"github.com/segue-cluster/segue/cmd/segue/internal/child"
 	"github.com/segue-cluster/segue/internal/devmode"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 )
 
 const (

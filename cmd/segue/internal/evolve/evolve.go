@@ -18,7 +18,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 

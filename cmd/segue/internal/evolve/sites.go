@@ -12,7 +12,7 @@ import (
 	"golang.org/x/tools/go/packages"
 	"golang.org/x/tools/go/types/typeutil"
 
-	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/schema/lock"
 )
 
 const (

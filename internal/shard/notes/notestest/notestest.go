@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // NewTable returns the table of a cluster that has just formed.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Switch implements [handoff.Switcher].

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/base/percpu"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 )
 
 // TurnTimes is a histogram of the durations of this node's turns, with error counts. It reveals regressions of a

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/segue-cluster/segue/cluster/history"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // Announce records an operator's request as a cluster event, and waits until this node has it.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/cookie"
+	"github.com/segue-cluster/segue/internal/cluster/cookie"
 )
 
 // Cookies implements [httpapi.AdminBackend].

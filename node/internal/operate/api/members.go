@@ -9,7 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/membership"
+	"github.com/segue-cluster/segue/internal/cluster/membership"
 )
 
 // Members implements [httpapi.AdminBackend].

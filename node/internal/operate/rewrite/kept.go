@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // keptShelves counts the shelves that the last sweep of each shard has left in place.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // requestsPart is the part of the drain timeout for which the only host goes on serving open requests.

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 )

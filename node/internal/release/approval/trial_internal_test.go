@@ -3,7 +3,7 @@ package approval
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/membership"
 )
 
 // endangersQuorum reports whether this node's readiness would let the orchestrator delete an old node while a voter is

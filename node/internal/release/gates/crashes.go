@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/history"
 )
 
 // maxCrashes is the number of recent crashes that a [crashLog] keeps.

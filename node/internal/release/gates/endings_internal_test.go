@@ -3,7 +3,7 @@ package gates
 import (
 	"testing"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/history"
-	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 

@@ -2,8 +2,8 @@ package gates
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/rollout"
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/release/resources"
 )

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 )
 
 // isPrometheus reports whether a URL is a query of the Prometheus API. An HTTP error from such a URL is a fault of

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 

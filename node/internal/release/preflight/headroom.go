@@ -8,7 +8,7 @@ import (
 	runtimemetrics "runtime/metrics"
 	"strings"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 

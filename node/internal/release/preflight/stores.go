@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 

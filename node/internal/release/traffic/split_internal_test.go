@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 func TestPartnersKeepTheBalancersDistribution(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // sampleSize is the number of processes after which no further shard is read.

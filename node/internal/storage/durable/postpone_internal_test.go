@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/shard/disposal"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
-	"github.com/segue-cluster/segue/store/diskstore"
 )
 
 func TestOnlyOtherShardsOvertakeADeletion(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/store"
-	"github.com/segue-cluster/segue/store/diskstore"
 )
 
 // A damaged page makes the embedded store fail reads and writes beyond one record. The node then rebuilds the file from

@@ -8,7 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/store/diskstore"
+	"github.com/segue-cluster/segue/internal/store/diskstore"
 )
 
 // warnAtReserves is the available space, as a multiple of the reserve, below which a node warns.

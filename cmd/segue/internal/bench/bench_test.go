@@ -1,0 +1,229 @@
+//go:build (programs || postgres) && !race
+
+package bench_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
+)
+
+// TestMain acts as a benchmark's child process if it is started as one. It gives the tests a private temporary
+// directory, because nodes leave their liveness files there.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 2 && os.Args[1] == "bench" {
+		part := map[string]func(context.Context, []string, io.Writer) error{"node": bench.RunNode, "floor": bench.RunFloor}[os.Args[2]]
+		if err := part(context.Background(), os.Args[3:], os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+
+		return
+	}
+
+	dir, err := os.MkdirTemp("", "segue-bench-test-")
+	if err == nil {
+		err = os.Setenv("TMPDIR", dir)
+	}
+
+	code := 1
+	if err == nil {
+		code = m.Run()
+	}
+
+	os.RemoveAll(dir)
+	os.Exit(code)
+}
+
+// small returns a benchmark that takes hardly longer than its clusters need to
+// form.
+func small(v bench.Verb) bench.Config {
+	c := bench.Default(v)
+	c.Runs = 1
+	c.Duration = bench.MinDuration
+	c.Processes = 300
+	c.Nodes = 1
+	c.Large = 1
+	c.Kills = 1
+	c.Shards = 8
+	c.Program, c.Baseline = os.Args[0], os.Args[0]
+	c.Load = 1
+	c.Peers = nil
+
+	return c
+}
+
+func quantiles(names ...string) (all []string) {
+	for _, name := range names {
+		all = append(all, name+".p50", name+".p99", name+".max")
+	}
+
+	return all
+}
+
+// Each verb gives its figures, with a unit and a sample.
+func TestRun(t *testing.T) {
+	t.Parallel()
+
+	for _, c := range []struct {
+		verb bench.Verb
+		want []string
+	}{
+		{bench.Calls, append(quantiles("calls.local.open.time", "calls.remote.open.time", "calls.remote.open.sender_late"),
+			"calls.map.get.p50", "calls.nonblocking.rate", "calls.nonblocking.rate.to_local",
+			"calls.local.rate", "calls.remote.rate", "calls.local.cpu", "calls.remote.allocations", "calls.remote.open.served")},
+		{bench.Handoff, append(quantiles("handoff.peace.pause", "handoff.load.pause", "handoff.load.before.time", "handoff.load.during.time"),
+			"handoff.peace.wall", "handoff.peace.cpu", "handoff.peace.throughput", "handoff.peace.wall.to_floor",
+			"handoff.peace.cpu.to_floor", "machine.floor.wall", "handoff.load.wall", "handoff.load.during.served",
+			"handoff.gap.max", "handoff.huge.gap.max", "handoff.bake.p99.to_before", "handoff.large.wall.to_tls",
+			"handoff.target_killed.served.p50", "handoff.transformed.wall", "handoff.transformed.with_first_calls",
+			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls", "handoff.transformed.wall.to_baseline",
+			"handoff.transformed.paced.client.p99.to_before", "handoff.transformed.paced.sigterm.wall")},
+		{bench.Deploy, append(quantiles("deploy.rollout.client", "deploy.sigterm.client"),
+			"deploy.rollout.wall", "deploy.rollout.checks.wall", "deploy.rollout.move.wall", "deploy.rollout.stop.wall",
+			"deploy.rollout.cpu", "deploy.rollout.memory", "deploy.sigterm.stop.wall", "deploy.rollout.wall.to_baseline")},
+		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many", "mirror.async.single", "mirror.async.many"),
+			"mirror.writes.rate", "mirror.async.rate")},
+	} {
+		t.Run(string(c.verb), func(t *testing.T) {
+			t.Parallel()
+			wantFigures(t, small(c.verb), c.want)
+		})
+	}
+}
+
+// This verb measures the heap of the whole program, so no other test may run beside it.
+func TestRunIdle(t *testing.T) {
+	cfg := small(bench.Idle)
+	cfg.Processes, cfg.Rest = 5000, time.Millisecond
+
+	wantFigures(t, cfg, []string{"idle.process.state", "idle.process.heap", "idle.process.at_rest.over_state", "idle.node.cpu"})
+}
+
+// wantFigures runs a benchmark, and requires the named figures and those of the machine.
+func wantFigures(t *testing.T, cfg bench.Config, names []string) {
+	t.Helper()
+
+	r := run(t, cfg)
+	machine := append(quantiles("machine.tcp.round_trip", "machine.tls.round_trip", "machine.fsync", "machine.hiccup.calibration"),
+		"machine.tcp.throughput", "machine.tls.throughput", "machine.msgpack.encode", "codec.decode")
+
+	for _, name := range slices.Concat(names, machine) {
+		if f := r.Figure(name); f == nil || f.Least() <= 0 {
+			t.Errorf("%s is %+v, want more than 0", name, f)
+		}
+	}
+
+	check(t, &r)
+}
+
+// Only the selected parts run, and each timed move leaves a profile of both nodes.
+func TestOnlyWithProfiles(t *testing.T) {
+	t.Parallel()
+
+	cfg := small(bench.Handoff)
+	cfg.Only = []bench.Part{bench.PartScale}
+	cfg.Scale = 100
+	cfg.Profile = filepath.Join(t.TempDir(), "new directory")
+	r := run(t, cfg)
+
+	for _, f := range r.Figures {
+		if strings.HasPrefix(f.Name, "handoff.") && !strings.HasPrefix(f.Name, "handoff.scale.") {
+			t.Errorf("%s was measured but not selected", f.Name)
+		}
+	}
+
+	all := r.Figure("handoff.scale.all.wall")
+	tenth := r.Figure("handoff.scale.tenth.wall")
+	got := r.Figure("handoff.scale.wall.to_tenth")
+	if all == nil || tenth == nil || got == nil || all.Sample != 100 || tenth.Sample != 10 || got.Median != all.Median/tenth.Median {
+		t.Errorf("ratio %+v, want that of %+v and %+v", got, all, tenth)
+	}
+
+	for _, role := range []string{"source", "target"} {
+		if info, err := os.Stat(filepath.Join(cfg.Profile, "handoff.scale.all."+role+".1.pprof")); err != nil || info.Size() == 0 {
+			t.Errorf("the profile of the %s is missing or empty: %v", role, err)
+		}
+	}
+}
+
+func run(t *testing.T, cfg bench.Config) bench.Report {
+	t.Helper()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+
+	r, err := bench.Run(ctx, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return r
+}
+
+// check compares the figures of a report with each other.
+func check(t *testing.T, r *bench.Report) {
+	t.Helper()
+
+	own := false
+
+	for i := range r.Figures {
+		f := &r.Figures[i]
+		if len(f.Runs) != r.Runs || !slices.Contains(f.Runs, f.Median) || f.Unit == "" || f.Of == "" || f.Sample == 0 {
+			t.Errorf("%s: %+v is not complete", r.Verb, f)
+		}
+
+		machine := strings.HasPrefix(f.Name, "machine.")
+		if machine && own {
+			t.Errorf("%s: %s is not among those of the machine", r.Verb, f.Name)
+		}
+
+		own = own || !machine
+
+		if name, found := strings.CutSuffix(f.Name, ".p50"); found {
+			p99, most := r.Figure(name+".p99"), r.Figure(name+".max")
+
+			for i := range f.Runs {
+				if p99.Runs[i] < f.Runs[i] || most.Runs[i] < p99.Runs[i] {
+					t.Errorf("%s: run %d of %s: p50 %v, p99 %v, max %v", r.Verb, i, name, f.Runs[i], p99.Runs[i], most.Runs[i])
+				}
+			}
+		}
+	}
+
+	if pause := r.Figure("handoff.load.pause.p50"); pause != nil && pause.Sample < 300 {
+		t.Errorf("pauses of %d processes, want all 300", pause.Sample)
+	}
+
+	if state := r.Figure("idle.process.state"); state != nil && (state.Least() < 512 || state.Most() > 8192) {
+		t.Errorf("a state of 1024 bytes as msgpack has %v in memory", state.Runs)
+	}
+}
+
+// A canceled benchmark returns promptly with the cause of the cancellation.
+func TestRunEnds(t *testing.T) {
+	t.Parallel()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+
+	c := small(bench.Calls)
+	c.Duration = bench.MaxDuration
+	began := time.Now()
+
+	if _, err := bench.Run(ctx, c); err == nil || ctx.Err() == nil {
+		t.Errorf("Run = %v, want an error", err)
+	}
+
+	if took := time.Since(began); took > 30*time.Second {
+		t.Errorf("it took %v to end", took)
+	}
+}
