@@ -1,4 +1,4 @@
 package segue
 
 // Version is the version of Segue. Its protocols are versioned separately.
-const Version = "0.7.0"
+const Version = "0.8.0"
