@@ -207,7 +207,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/autorollout ./test/scenario/passivation ./cmd/segue/internal/bench
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/rollout ./test/scenario/storage ./cmd/segue/internal/bench
 
 .PHONY: surroundings
 surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
@@ -219,7 +219,7 @@ overload: ## flood, kill and replace nodes under limits of memory and CPU, slow 
 
 .PHONY: passivation
 passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited to LIMIT MiB; Linux only
-	$(GO) test -tags e2e -count=1 -timeout=2h -v -run LargerThanMemory ./test/scenario/passivation -processes $(or $(PROCESSES),100000) -limit $(or $(LIMIT),96)
+	$(GO) test -tags e2e -count=1 -timeout=2h -v -run LargerThanMemory ./test/scenario/storage -processes $(or $(PROCESSES),100000) -limit $(or $(LIMIT),96)
 
 .PHONY: redis
 redis: ## compare the kv example with redis-server, and test the benchmarks' Redis replica; each starts its own server
@@ -329,7 +329,7 @@ simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then wit
 	  $(SIMULATE) -tags simulation -v -run TestHours ./test/search/sim -args -first $$first -runs $(RUNS) & others="$${others-} $$!"; done; \
 	$(SIMULATE) -tags simulation -v -run 'TestWithoutAGuard|TestPauses|TestCrash.*AMirror|TestDurable|TestObservers|TestScale|TestHarmlessHandlers|TestLongOutage' \
 	  ./test/search/sim -args -pauses $(PAUSES) || failed=1; \
-	$(SIMULATE) -tags simulation -v -run TestReleases ./test/scenario/years -args -releases 200 || failed=1; \
+	$(SIMULATE) -tags simulation -v -run '^TestReleases$$' ./test/scenario/rollout -args -releases 200 || failed=1; \
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
 .PHONY: overlay replay

@@ -60,11 +60,11 @@ func (l *hookLog) expect(t *testing.T, want string) {
 	l.events = nil
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
+func must(tb testing.TB, err error) {
+	tb.Helper()
 
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 }
 

@@ -34,7 +34,7 @@ func threeMachines(k forecast.Kind) *cluster {
 	return c
 }
 
-// TestPredict covers remedies and irregular clusters. Package test/scenario/production compares predictions with real failures.
+// TestPredict covers remedies and irregular clusters. Package test/scenario/storage compares predictions with real failures.
 func TestPredict(t *testing.T) {
 	t.Parallel()
 

@@ -1,2 +1,0 @@
-// Package production tests --production and the forecast of losses, in simulated time.
-package production

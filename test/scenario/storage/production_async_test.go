@@ -1,0 +1,117 @@
+//go:build scenarios
+
+package storage_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
+)
+
+// After a crash of all nodes, old and new processes serve without an operator, who is told of the possible loss.
+func TestIdleProcessesSurviveAClusterCrash(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, setup{machines: "abc", flags: guideFlags})
+		nodes := s.Nodes()
+		s.Kill(nodes...)
+		s.restart(nodes...)
+
+		if got := s.observe("cart"); got != admin.LosesNothing {
+			t.Errorf("the crash lost %s", got)
+		}
+
+		_, err := s.call("cart", keys, "add")
+		must(t, err)
+		s.Advance(10 * time.Second)
+
+		losses, err := s.Node(0).Admin().Losses(t.Context())
+		must(t, err)
+		t.Logf("%+v", losses[0])
+
+		status := s.status()
+		if reasons := strings.Join(status.Reasons, "; "); reasons != "8 shards have unaccepted losses" || len(losses) != 8 {
+			t.Errorf("the status is %s, %q, with the losses %+v; want a possible loss in each shard", status.Health, reasons, losses)
+		}
+	})
+}
+
+// The store of a deleted pod is deleted with it. The cluster must not wait for that store, because the mirrors have all the state.
+func TestReplacingANodeAndItsStoreNeedsNoOperator(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, setup{machines: "abc", flags: guideFlags + " --checkpoint=false"})
+		victim := s.Node(0)
+		s.kill(victim)
+
+		cfg := s.configs[victim]
+		cfg.Name, cfg.DataDir = "replacement", t.TempDir()
+		cfg.Expect = 0
+		s.WaitReady(s.launch(cfg))
+
+		if got := s.observe("cart"); got != admin.LosesNothing {
+			t.Errorf("the replacement lost %s", got)
+		}
+
+		s.Advance(time.Minute)
+		s.expectHealthy()
+	})
+}
+
+// An installation with only --production can add the store, by a restart on its checkpoints or by a rollout.
+func TestAddingAsyncKeepsTheState(t *testing.T) {
+	t.Parallel()
+
+	for name, enable := range map[string]func(*prodSite){
+		"restart": func(s *prodSite) {
+			nodes := s.Nodes()
+			s.MustStop(nodes...)
+
+			for _, n := range nodes {
+				cfg := s.configs[n]
+				cfg.Durability = node.DurabilityAsync
+				s.launch(cfg)
+			}
+
+			s.WaitReady(s.Nodes()...)
+		},
+		"rollout": func(s *prodSite) {
+			old := s.Nodes()
+			s.flags = guideFlags + " --rollout-bake 3s"
+			s.WaitReady(s.deploy("1.1.0", 0)...)
+			s.MustStop(old...)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := open(t, setup{machines: "abc", flags: "--production"})
+				enable(s)
+				s.Advance(15 * time.Second)
+				s.expectHealthy()
+
+				nodes := s.Nodes()
+				s.Kill(nodes...)
+				s.restart(nodes...)
+
+				if got := s.observe("cart"); got != admin.LosesNothing {
+					t.Errorf("a crash of all nodes then lost %s", got)
+				}
+			})
+		})
+	}
+}
+
+func (s *prodSite) expectHealthy() {
+	s.t.Helper()
+
+	if status := s.status(); status.Health != admin.Healthy {
+		s.t.Errorf("the status is %s: %q", status.Health, status.Reasons)
+	}
+}
