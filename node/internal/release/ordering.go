@@ -1,15 +1,11 @@
 package release
 
 import (
-	"fmt"
-
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/release/order"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"
-	"github.com/segue-cluster/segue/node/internal/release/traffic"
 )
 
 // addOrder builds the components that keep the code of one release from calling what the other lacks.
@@ -38,15 +34,4 @@ func (s *Subsystem) addOrder(cfg *Config, c *core.Subsystem) {
 			return c.Readiness.Err() != nil && p.Rejected == "" && p.Incompatible == "" && !c.Lifecycle.Draining.Load()
 		}
 	}
-}
-
-// awaitsShards returns an error while this node must decline the clients that older nodes would pass too early.
-func (s *Subsystem) awaitsShards() (err error) {
-	s.Order.Cluster.Table(func(t *ownership.Table) {
-		if traffic.TooEarly(t, s.Order.Contracts.Own.Release) {
-			err = fmt.Errorf("the rollout moves the shards first: %w", segue.ErrRetry)
-		}
-	})
-
-	return err
 }

@@ -1,7 +1,6 @@
 package release
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -128,7 +127,7 @@ type Operator interface {
 // Connect completes the subsystem with the components above it, before the node runs. The function explain adds to a
 // reason whatever keeps shards from moving, and fit returns why the node cannot serve passed clients.
 func (s *Subsystem) Connect(operator Operator, explain func(reason string) string, fit func() error) {
-	s.Passed.Fit = func() error { return cmp.Or(fit(), s.awaitsShards()) }
+	s.Passed.Fit = fit
 
 	if s.checksAnswers {
 		s.Guard.Check = operator.CheckAnswers

@@ -16,10 +16,7 @@ import (
 // admitTimeout is how long the other release gets to judge a client's handshake.
 const admitTimeout = 5 * time.Second
 
-var (
-	errPlaintext = errors.New("the peer's server requires TLS")
-	errUnstated  = errors.New("the peer runs Segue 0.6.0 or earlier, and cannot check client certificates")
-)
+var errPlaintext = errors.New("the peer's server requires TLS")
 
 // admissions holds the verdicts on one client connection. Like a handshake, they last as long as it does.
 type admissions struct {
@@ -56,8 +53,6 @@ type ports struct {
 // admit returns the TLS state that a request would have on a peer's server, or why it must not be passed there.
 func (s *Splitter) admit(w http.ResponseWriter, r *http.Request, l *outbound, between ports) (*tls.ConnectionState, error) {
 	switch wanted := between.other; {
-	case wanted == link.Unstated && between.own != nil:
-		return nil, errUnstated
 	case r.TLS == nil && wanted >= link.Encrypted:
 		return nil, errPlaintext
 	case r.TLS == nil:
@@ -108,11 +103,6 @@ func (s *Splitter) admitOnce(w http.ResponseWriter, r *http.Request, l *outbound
 func askToAdmit(r *http.Request, l *outbound, between ports) (_ *tls.ConnectionState, err error) {
 	defer refuseOnPanic(&err)
 
-	peer, ok := l.sender.(*link.Sender)
-	if !ok {
-		return nil, errUnstated
-	}
-
 	h := &link.Handshake{State: *link.TLSStateOf(r.TLS), Remote: r.RemoteAddr, Local: link.LocalAddrOf(r), Gateway: between.gateway}
 
 	if len(r.TLS.PeerCertificates) == 0 {
@@ -124,7 +114,7 @@ func askToAdmit(r *http.Request, l *outbound, between ports) (_ *tls.ConnectionS
 		h.Asked = certificateRequest(own)
 	}
 
-	state, err := peer.Admit(h, admitTimeout)
+	state, err := l.Admit(h, admitTimeout)
 	if err != nil {
 		return nil, err
 	}

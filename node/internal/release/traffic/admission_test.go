@@ -129,10 +129,10 @@ func policies(t *testing.T) (servers map[string]*tls.Config, clients map[string]
 }
 
 // securePair returns a pair that wants to pass every client, once the offer is answered.
-func (v version) securePair(t *testing.T, old, next *tls.Config) *pair {
+func securePair(t *testing.T, old, next *tls.Config) *pair {
 	t.Helper()
 
-	p := v.newPairWith(t, identify, next, func(s *httptest.Server) {
+	p := newPairWith(t, identify, next, func(s *httptest.Server) {
 		s.TLS, s.Config.ErrorLog = old, slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	})
 
@@ -161,7 +161,7 @@ func TestPassingNeitherAdmitsNorFailsAClient(t *testing.T) {
 	alone := map[[2]string]answer{}
 
 	for name, config := range servers {
-		p := current.newPairWith(t, identify, nil, func(s *httptest.Server) {
+		p := newPairWith(t, identify, nil, func(s *httptest.Server) {
 			s.TLS, s.Config.ErrorLog = config, slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 		})
 
@@ -170,10 +170,10 @@ func TestPassingNeitherAdmitsNorFailsAClient(t *testing.T) {
 		}
 	}
 
-	check := func(t *testing.T, v version, old, next string) {
+	check := func(t *testing.T, old, next string) {
 		t.Helper()
 
-		p := v.securePair(t, servers[old], servers[next])
+		p := securePair(t, servers[old], servers[next])
 
 		for client, certificate := range clients {
 			here, there := alone[[2]string{old, client}], alone[[2]string{next, client}]
@@ -181,8 +181,8 @@ func TestPassingNeitherAdmitsNorFailsAClient(t *testing.T) {
 
 			known := func(a answer) bool { return strings.Contains(a.body, "CN=") }
 			mayPass := here.status != 0 && there.status != 0 && (known(there) || !known(here))
-			mayPass = mayPass && (v == released || old != "plaintext" || next == old)
-			mustPass := mayPass && v == current && (old == next || (known(here) && known(there)))
+			mayPass = mayPass && (old != "plaintext" || next == old)
+			mustPass := mayPass && (old == next || (known(here) && known(there)))
 
 			if got := visit(t, p.URL, certificate); (got != here || mustPass) && (got != there || !mayPass) {
 				t.Errorf("%s got %+v; the old release alone gives %+v, and the new one %+v", client, got, here, there)
@@ -194,33 +194,9 @@ func TestPassingNeitherAdmitsNorFailsAClient(t *testing.T) {
 		for next := range servers {
 			t.Run(old+" to "+next, func(t *testing.T) {
 				t.Parallel()
-				check(t, current, old, next)
+				check(t, old, next)
 			})
 		}
-
-		t.Run(old+" to Segue 0.5.0", func(t *testing.T) {
-			t.Parallel()
-
-			p := released.newPairWith(t, identify, nil, func(s *httptest.Server) {
-				s.TLS, s.Config.TLSConfig = servers[old], servers[old]
-				s.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-			}).offerAll(t)
-
-			for client, certificate := range clients {
-				want := alone[[2]string{old, client}]
-				if old == "plaintext" { // a TLS client stays, because that version may require a certificate without saying so
-					want.release = "new"
-				}
-
-				if got := visit(t, p.URL, certificate); got != want {
-					t.Errorf("%s got %+v, want %+v", client, got, want)
-				}
-			}
-		})
-		t.Run("Segue 0.5.0 to "+old, func(t *testing.T) {
-			t.Parallel()
-			check(t, released, "open", old)
-		})
 	}
 }
 
@@ -229,7 +205,7 @@ func TestHandshakeIsCheckedOncePerConnection(t *testing.T) {
 
 	var checks atomic.Int64
 
-	p := current.securePair(t, &tls.Config{}, &tls.Config{VerifyConnection: func(tls.ConnectionState) error {
+	p := securePair(t, &tls.Config{}, &tls.Config{VerifyConnection: func(tls.ConnectionState) error {
 		if checks.Add(1) > 1 {
 			return errors.New("revoked")
 		}

@@ -99,7 +99,7 @@ func (a asset) fetch(w http.ResponseWriter, r *http.Request, run func(http.Respo
 	}
 
 	f := &assetFilter{w: w, asset: a}
-	if a != noAsset && !run(intercept(w, f, httpsnoop.Hooks{}), r) {
+	if !run(intercept(w, f, httpsnoop.Hooks{}), r) {
 		return false
 	}
 

@@ -32,7 +32,7 @@ func TestOnlyAssetsGetASecondTry(t *testing.T) {
 
 	const script, document = "Content-Type: text/javascript", "Content-Type: application/json"
 
-	p := current.newPair(t, lenient, nil).passAll()
+	p := newPair(t, lenient, nil).passAll()
 
 	for own, other := range map[string]string{"new": "old", "old": "new"} {
 		p.assign(own)
@@ -87,7 +87,7 @@ func TestOnlyAssetsGetASecondTry(t *testing.T) {
 func TestSecondTryKeepsTheClientsSession(t *testing.T) {
 	t.Parallel()
 
-	p := current.newPair(t, func(w http.ResponseWriter, r *http.Request) {
+	p := newPair(t, func(w http.ResponseWriter, r *http.Request) {
 		session := cmp.Or(r.Header.Get("Cookie"), "session=anonymous")
 		w.Header().Set("Set-Cookie", session)
 		lenient(w, r)

@@ -10,8 +10,8 @@ import (
 // onBothNodes measures a handler without and with passing. The figures include the client and both nodes.
 func onBothNodes(b *testing.B, handler http.HandlerFunc, measure func(*testing.B, *pair)) {
 	b.Helper()
-	b.Run("local", func(b *testing.B) { measure(b, current.newPair(b, handler, nil)) })
-	b.Run("passed", func(b *testing.B) { measure(b, current.newPair(b, handler, nil).passAll()) })
+	b.Run("local", func(b *testing.B) { measure(b, newPair(b, handler, nil)) })
+	b.Run("passed", func(b *testing.B) { measure(b, newPair(b, handler, nil).passAll()) })
 }
 
 func BenchmarkRequest(b *testing.B) {

@@ -5,5 +5,5 @@
 // and never passes them on.
 //
 // Two nodes share one link for that, on a connection of the cluster's transport, so clients do not use up the connections
-// of the data port. Package link carries the requests, or package h2link if the peer runs Segue 0.5.0.
+// of the data port. Package link carries the requests.
 package traffic

@@ -33,9 +33,9 @@ func linkedTo(t *testing.T, gateway *traffic.Gateway) *traffic.Splitter {
 		},
 		Dial: func(context.Context, segue.NodeID) (net.Conn, error) {
 			near, far := net.Pipe()
-			go receiver.Serve(t.Context(), versionedConn{far, current}, segue.NodeID{})
+			go receiver.Serve(t.Context(), far, segue.NodeID{})
 
-			return versionedConn{near, current}, nil
+			return near, nil
 		},
 	})
 

@@ -19,7 +19,6 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
-	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
@@ -30,9 +29,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type pair struct {
 	*httptest.Server
 
-	tb      testing.TB
-	version version
-	logged  signalWriter // the splitter logs when it passes clients, or its offer is declined
+	tb     testing.TB
+	logged signalWriter // the splitter logs when it passes clients, or its offer is declined
 
 	mu      sync.Mutex
 	percent int
@@ -51,42 +49,16 @@ func (w signalWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A version is the protocol version of a link.
-type version uint32
-
-const (
-	current  version = link.Version
-	released version = 8 // that of Segue 0.5.0
-)
-
-// onBothLinks runs a test with the link between current nodes, and with that to a node of Segue 0.5.0.
-func onBothLinks(t *testing.T, test func(version)) {
-	t.Helper()
-
-	for _, v := range []version{current, released} {
-		t.Log("protocol version", v)
-		test(v)
-	}
-}
-
-type versionedConn struct {
-	net.Conn
-
-	version version
-}
-
-func (c versionedConn) Version() uint32 { return uint32(c.version) }
-
 func fullBudget() int { return traffic.BudgetUnder(0) }
 
-func (v version) newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.Server)) *pair {
+func newPair(tb testing.TB, handler http.HandlerFunc, configure func(*httptest.Server)) *pair {
 	tb.Helper()
 
-	return v.newPairWith(tb, handler, &tls.Config{}, configure)
+	return newPairWith(tb, handler, &tls.Config{}, configure)
 }
 
 // newPairWith takes the TLS configuration of the new release. That of the old one is the server's field TLS. Nil means plaintext.
-func (v version) newPairWith(tb testing.TB, handler http.HandlerFunc, next *tls.Config, configure func(*httptest.Server)) *pair {
+func newPairWith(tb testing.TB, handler http.HandlerFunc, next *tls.Config, configure func(*httptest.Server)) *pair {
 	tb.Helper()
 
 	release := func(name string) http.Handler {
@@ -99,7 +71,7 @@ func (v version) newPairWith(tb testing.TB, handler http.HandlerFunc, next *tls.
 		})
 	}
 
-	p := &pair{Server: httptest.NewUnstartedServer(release("old")), tb: tb, version: v, changed: make(chan struct{})}
+	p := &pair{Server: httptest.NewUnstartedServer(release("old")), tb: tb, changed: make(chan struct{})}
 	p.TLS, p.logged = &tls.Config{}, make(signalWriter, 1)
 
 	if configure != nil {
@@ -123,21 +95,17 @@ func (v version) newPairWith(tb testing.TB, handler http.HandlerFunc, next *tls.
 			p.links = append(p.links, conn)
 			p.mu.Unlock()
 
-			go receiver.Serve(tb.Context(), versionedConn{conn, v}, segue.NodeID{})
+			go receiver.Serve(tb.Context(), conn, segue.NodeID{})
 		}
 	}()
 
-	if v == current { // otherwise the splitter passes TLS clients unchecked, as Segue 0.5.0 does
-		p.Config.TLSConfig = p.TLS
-	}
+	p.Config.TLSConfig = p.TLS
 
 	hijacked := hijack.NewTracker()
 	splitter := traffic.NewSplitter(tb.Context(), p.Config, p.Config.Handler, hijacked, traffic.Config{
 		Split: p.split, AssetPaths: []string{"/old/"}, Budget: fullBudget, CloseTime: time.Hour, Log: slog.New(slog.NewTextHandler(p.logged, nil)),
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
-
-			return versionedConn{conn, v}, err
+			return new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
 		},
 	})
 
@@ -173,10 +141,6 @@ func (p *pair) split() (split traffic.Split, changed <-chan struct{}) {
 	defer p.mu.Unlock()
 
 	split = traffic.Split{Own: "old", From: "old", To: "new", Percent: p.percent, Retries: true, Peers: []traffic.Peer{{Inc: 1, Release: "new"}}}
-	if p.version == released { // as in an upgrade of Segue, clients are passed back to that version
-		split.From, split.To = "new", "old"
-		split.Percent = 100 - p.percent
-	}
 
 	return split, p.changed
 }

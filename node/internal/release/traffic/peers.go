@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
-	"github.com/segue-cluster/segue/node/internal/release/traffic/h2link"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
@@ -29,39 +27,14 @@ type offer struct {
 
 func (s *Split) offerTo(peer Peer) offer { return offer{peer, peer.Release != s.To} }
 
-// A sender is a [link.Sender] or an [h2link.Sender].
-type sender interface {
-	Offer(ctx context.Context, back bool, accepted func(link.Terms)) error
-	Pass(w http.ResponseWriter, r *http.Request, c link.Cohort) (sent bool, err error)
-	Close()
-}
-
 // outbound is the sending end of a link.
 type outbound struct {
-	sender
+	*link.Sender
 
 	peer     Peer
 	terms    link.Terms
 	refusal  sync.Once      // logs the first client that is not admitted
 	requests sync.WaitGroup // client requests in flight
-}
-
-func (s *Splitter) dial(ctx context.Context, peer Peer) (*outbound, error) {
-	conn, err := s.cfg.Dial(ctx, peer.Node)
-	if err != nil {
-		return nil, err
-	}
-
-	if speaksLink(conn) {
-		return &outbound{sender: link.NewSender(conn, &s.budget), peer: peer}, nil
-	}
-
-	older, err := h2link.NewSender(ctx, conn, s.cfg.Log)
-	if err != nil {
-		return nil, err
-	}
-
-	return &outbound{sender: older, peer: peer}, nil
 }
 
 // Run follows the split, and keeps a link to each of its peers. When ctx is done, it aborts the passed requests.
@@ -149,8 +122,9 @@ func (s *Splitter) remove(l *outbound) {
 // connect keeps a link in use until wanted is done. Its requests may go on until ctx is done.
 func (s *Splitter) connect(ctx, wanted context.Context, o offer) {
 	for wanted.Err() == nil {
-		l, err := s.dial(wanted, o.peer)
+		conn, err := s.cfg.Dial(wanted, o.peer.Node)
 		if err == nil {
+			l := &outbound{Sender: link.NewSender(conn, &s.budget), peer: o.peer}
 			err = s.use(wanted, l, o.back)
 
 			go l.closeWhenIdle(ctx)

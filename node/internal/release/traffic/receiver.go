@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/node/internal/release/hijack"
-	"github.com/segue-cluster/segue/node/internal/release/traffic/h2link"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
@@ -88,18 +87,7 @@ func (rc *Receiver) Serve(ctx context.Context, conn net.Conn, _ segue.NodeID) {
 
 	defer in.withdraw()
 
-	if speaksLink(conn) {
-		link.Serve(ctx, conn, &rc.Budget, in)
-	} else {
-		h2link.Serve(ctx, conn, in)
-	}
-}
-
-// speaksLink reports whether the peer of a connection is newer than Segue 0.5.0.
-func speaksLink(conn net.Conn) bool {
-	c, ok := conn.(interface{ Version() uint32 })
-
-	return ok && c.Version() >= link.Version
+	link.Serve(ctx, conn, &rc.Budget, in)
 }
 
 // inbound is the receiving end of a link. It implements [link.Host].
@@ -108,7 +96,6 @@ type inbound struct {
 
 	accepted context.Context //nolint:containedctx // ends with the offer, and then asks all cohorts to reconnect
 	withdraw context.CancelFunc
-	screened atomic.Bool // see [link.Offer]
 
 	mu      sync.Mutex
 	cohorts map[string]*inboundCohort
@@ -143,30 +130,12 @@ func (in *inbound) Reconnect(cohort string) { in.cohort(cohort).ask() }
 // Server implements [link.Host].
 func (in *inbound) Server() *http.Server { return in.server }
 
-// ServeHTTP implements [link.Host]. It screens the requests of a sender that does not.
+// ServeHTTP implements [link.Host].
 func (in *inbound) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if link.ForGateway(r) {
 		in.Gateway.serve(w, r)
 
 		return
-	}
-
-	if r.TLS != nil && securityOf(in.tls) != link.Authenticated {
-		r.TLS.PeerCertificates, r.TLS.VerifiedChains = nil, nil // this server would not have asked for them
-	}
-
-	switch {
-	case in.screened.Load():
-	case link.IsSecondTry(r):
-		assetOf(r, nil).fetch(w, r, func(w http.ResponseWriter, r *http.Request) bool {
-			in.handler.ServeHTTP(w, r)
-
-			return true
-		})
-
-		return
-	case assetOf(r, in.AssetPaths) == noAsset:
-		link.PreventSecondTry(w)
 	}
 
 	in.handler.ServeHTTP(w, r)
@@ -181,13 +150,10 @@ func (in *inbound) Accept(ctx context.Context, offer link.Offer, accepted func(l
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it runs without --rollout-traffic")
 	case in.server == nil:
 		return segue.FromCode(segue.ErrUnsupported.Code(), "it does not use Node.Serve, or its server has a ConnContext")
-	case !offer.Screens && securityOf(in.tls) == link.Authenticated:
-		return segue.FromCode(segue.ErrUnsupported.Code(), "its server checks TLS clients, which needs Segue 0.7.0 on both nodes")
 	case err != nil:
 		return err
 	}
 
-	in.screened.Store(offer.Screens)
 	accepted(link.Terms{
 		LocalPaths: in.LocalPaths, AssetPaths: in.AssetPaths, Security: securityOf(in.tls),
 		ReadTimeout: in.server.ReadTimeout, WriteTimeout: in.server.WriteTimeout, Gateway: in.Gateway.terms(),

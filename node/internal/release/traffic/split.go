@@ -177,18 +177,6 @@ func aboutToShare(t *ownership.Table, ro *ownership.Rollout) bool {
 	return ro.Phase == ownership.Progressing && rollout.ClientShare(t, &moved) > 0
 }
 
-// TooEarly reports whether a rollout keeps all clients from a release, while nodes of Segue 0.6.0 or earlier would pass it some.
-func TooEarly(t *ownership.Table, release string) bool {
-	ro, active := t.Active()
-	if !active || ro.To != release {
-		return false
-	}
-
-	o := notes.OrderOf(t, ro)
-
-	return o.Older && o.First() == admin.ShardsFirst && rollout.ClientShare(t, ro) == 0
-}
-
 // applies reports whether a rollout directs the traffic of a member. A rollout that has completed or rolled back still
 // directs the nodes that joined before it started or began to roll back, for as long as its verdict stands. A node that joined later
 // is a new deployment.

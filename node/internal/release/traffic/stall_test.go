@@ -63,7 +63,7 @@ func TestWriteDeadlineEndsAStalledResponse(t *testing.T) {
 			t.Parallel()
 
 			failed := make(chan error, 1)
-			p := current.newPair(t, func(w http.ResponseWriter, _ *http.Request) { failed <- write(w) }, nil).passAll()
+			p := newPair(t, func(w http.ResponseWriter, _ *http.Request) { failed <- write(w) }, nil).passAll()
 
 			conn, err := (&tls.Dialer{Config: p.Client().Transport.(*http.Transport).TLSClientConfig}).DialContext(t.Context(), "tcp", p.Listener.Addr().String())
 			fleettest.Must(t, err)
@@ -84,7 +84,7 @@ func TestHijackedConnectionIsReadWhileAWriteIsBlocked(t *testing.T) {
 	t.Parallel()
 
 	heard := make(chan int64, 1)
-	p := current.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
+	p := newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 		conn, in, _ := w.(http.Hijacker).Hijack()
 		defer conn.Close()
 
@@ -109,22 +109,20 @@ func TestHijackedConnectionIsReadWhileAWriteIsBlocked(t *testing.T) {
 func TestBrokenLinkDoesNotCompleteAResponse(t *testing.T) {
 	t.Parallel()
 
-	onBothLinks(t, func(v version) {
-		p := v.newPair(t, func(w http.ResponseWriter, r *http.Request) {
-			io.WriteString(w, "the beginning")
-			w.(http.Flusher).Flush()
-			<-r.Context().Done()
-		}, nil).passAll()
+	p := newPair(t, func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, "the beginning")
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	}, nil).passAll()
 
-		resp := p.open(http.MethodGet, "/", "", nil)
-		defer resp.Body.Close()
+	resp := p.open(http.MethodGet, "/", "", nil)
+	defer resp.Body.Close()
 
-		p.cutLinks()
+	p.cutLinks()
 
-		if text, err := io.ReadAll(resp.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("the client read %q and %v, want a broken response", text, err)
-		}
-	})
+	if text, err := io.ReadAll(resp.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("the client read %q and %v, want a broken response", text, err)
+	}
 }
 
 // A long poll may write its status before it waits.
@@ -134,7 +132,7 @@ func TestWaitingResponseHoldsLittleMemory(t *testing.T) { //nolint:paralleltest 
 	var waiting, clients sync.WaitGroup
 
 	answer := make(chan struct{})
-	p := current.newPair(t, func(w http.ResponseWriter, _ *http.Request) {
+	p := newPair(t, func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, "[")
 		waiting.Done()
 		<-answer

@@ -25,7 +25,6 @@ import (
 	tracker "github.com/segue-cluster/segue/node/internal/release/hijack"
 	"github.com/segue-cluster/segue/node/internal/release/routestats"
 	"github.com/segue-cluster/segue/node/internal/release/traffic"
-	"github.com/segue-cluster/segue/node/internal/release/traffic/link"
 )
 
 // A way is how a request gets to its handler.
@@ -202,7 +201,7 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 		defer ln.Close()
 
 		if conn, err := ln.Accept(); err == nil {
-			receiver.Serve(ctx, currentConn{conn}, segue.NodeID{})
+			receiver.Serve(ctx, conn, segue.NodeID{})
 		}
 	}()
 
@@ -217,9 +216,7 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 		Split: func() (traffic.Split, <-chan struct{}) { return split, nil }, Budget: budget, Log: slog.New(slog.DiscardHandler),
 		AssetPaths: receiver.AssetPaths,
 		Dial: func(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
-			conn, err := s.network.Host(frontIP).Dial(ctx, ln.Addr().String())
-
-			return currentConn{conn}, err
+			return s.network.Host(frontIP).Dial(ctx, ln.Addr().String())
 		},
 	})
 
@@ -228,10 +225,6 @@ func (s *site) split(ctx context.Context, server *http.Server, w way) {
 
 	go splitter.Run(ctx)
 }
-
-type currentConn struct{ net.Conn }
-
-func (currentConn) Version() uint32 { return link.Version }
 
 // connect returns both ends of the client's connection.
 func (s *site) connect() (near, far net.Conn) {

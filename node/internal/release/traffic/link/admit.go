@@ -11,10 +11,9 @@ type Security uint8
 
 // The requirements. They are part of the wire format.
 const (
-	Unstated      Security = iota // the node runs Segue 0.6.0 or earlier
-	Plaintext                     // none
-	Encrypted                     // TLS
-	Authenticated                 // TLS, with a handshake that [Sender.Admit] has had approved
+	Plaintext     Security = iota + 1 // none
+	Encrypted                         // TLS
+	Authenticated                     // TLS, with a handshake that [Sender.Admit] has had approved
 )
 
 // A Handshake describes a client's TLS connection.

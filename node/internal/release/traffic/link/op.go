@@ -56,7 +56,7 @@ const (
 	opReadMore // from the handler's node; follows a read of nextBytes
 )
 
-// An extent says how much of a body the client's node reads. Segue 0.6.0 knows only wholeRest.
+// An extent says how much of a body the client's node reads.
 type extent int64
 
 const (

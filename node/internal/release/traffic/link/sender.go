@@ -13,16 +13,15 @@ import (
 	"github.com/segue-cluster/segue/node/internal/release/traffic/mux"
 )
 
-// Version is the first protocol version in which nodes use these links.
-const Version = 10
-
 // ErrAbandoned is the cause with which to cancel a request whose response is no longer awaited.
 var ErrAbandoned = errors.New("the response is no longer needed")
 
 // An Offer asks a node to take requests for as long as its stream stays open.
 type Offer struct {
 	Back bool `msgpack:"b"` // the node does not run the target of a rollout
-	// Screens is set if the sender makes second tries only for assets, and obeys [Terms].Security. Segue 0.6.0 does neither.
+	// Screens is always set: the sender makes second tries only for assets, and obeys [Terms].Security.
+	//
+	// Kept for 0.7.0: without it, that release screens the requests again, and declines if its server checks TLS clients.
 	Screens bool `msgpack:"s,omitempty"`
 }
 
@@ -40,7 +39,7 @@ type Terms struct {
 	WriteTimeout time.Duration `msgpack:"w"`
 	AssetPaths   []string      `msgpack:"a,omitempty"`
 	Security     Security      `msgpack:"s,omitempty"`
-	// Gateway is nil if the node has none, or runs Segue 0.6.0, which would give its requests to the application's server.
+	// Gateway is nil if the node has none.
 	Gateway *GatewayTerms `msgpack:"g,omitempty"`
 }
 

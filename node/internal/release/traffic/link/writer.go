@@ -72,17 +72,6 @@ func (w http1Response) sendfile(r io.Reader) (int64, error) {
 	return n, err
 }
 
-// PreventSecondTry keeps a sender of Segue 0.6.0 from trying its own release if w gets status 404. That version takes an empty
-// copy for the start of the response, whereas net/http ignores it. HTTP/2 has no such call.
-func PreventSecondTry(w http.ResponseWriter) {
-	if w, ok := w.(http1Response); ok {
-		w.out.lock.acquire()
-		defer w.out.lock.release()
-
-		w.out.pending = w.out.ops().add(opSendfile)
-	}
-}
-
 // A sendfileWriter bypasses the buffers of a response. It takes the small writes of [io.Copy].
 type sendfileWriter struct{ w *response }
 
