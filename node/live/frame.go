@@ -12,12 +12,12 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// The subprotocols that docs/internals/streams.md describes. Pages outlive releases, so fields may be added but never
-// changed, and unknown ones are ignored.
-const (
-	protocol       = "segue.2"
-	legacyProtocol = "segue.1" // of the module of Segue 0.5.0, and of a client that names none
-)
+// protocol is the subprotocol that docs/internals/streams.md describes, and that a client gets if it names none. Pages outlive
+// releases, so fields may be added but never changed, and unknown ones are ignored.
+const protocol = "segue.2"
+
+// salt precedes the names that [hashOf] hashes. It must never change.
+const salt = "segue.1"
 
 // Types of the events that a socket has beyond those of the gateway.
 const (
@@ -98,7 +98,7 @@ func helloOf(release string, maxFrameBytes int) []byte {
 
 // hashOf returns a name as pages see it. All releases must agree on the result.
 func hashOf(purpose, name string) string {
-	hash := sha256.Sum256([]byte(legacyProtocol + " " + purpose + " " + name))
+	hash := sha256.Sum256([]byte(salt + " " + purpose + " " + name))
 
 	return hex.EncodeToString(hash[:16])
 }

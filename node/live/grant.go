@@ -3,7 +3,6 @@ package live
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -65,13 +64,6 @@ func (s *socket) grant(ctx context.Context, f *frame, name string, version uint3
 	}
 
 	g.access.Member, err = s.authorize(ctx, g.access)
-	if errors.Is(err, errForbidden) {
-		return nil, s.refused(ctx, f)
-	}
-
-	if err == nil && s.legacy {
-		s.lastAllowed.Store(&g.access)
-	}
 
 	return g, err
 }

@@ -136,7 +136,7 @@ func (h *Handler) serveSocket(w http.ResponseWriter, r *http.Request) {
 
 	// Unless the origin is listed, the library requires that it has the request's host.
 	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{
-		Subprotocols: []string{protocol, legacyProtocol}, InsecureSkipVerify: h.listsOrigin(r),
+		Subprotocols: []string{protocol}, InsecureSkipVerify: h.listsOrigin(r),
 	})
 	if err != nil {
 		h.log.DebugContext(r.Context(), "refused a WebSocket", "err", err)

@@ -10,51 +10,12 @@ import (
 
 const (
 	adasLogin = `"login":"911e4c8d6ad45a90388f8728c0f573a7"` // the hash for the member ada; all releases must agree on it
-	reconnect = `^end{"code":"forbidden","message":"access denied","elsewhere":true}`
 	refused   = `^end{"code":"forbidden","message":"access denied"}`
 )
 
 func (s *site) expireLogins() { s.refusal.Store(new(errors.New("the cookie has expired"))) }
 
-func TestALegacyPageReconnectsOnceForAStaleLogin(t *testing.T) {
-	t.Parallel()
-
-	for name, scenario := range map[string]func(s *site, ada *page){
-		"a subscription loses its access": func(s *site, ada *page) {
-			ada.send("follow", theChat).expect("not_found")
-			s.expireLogins()
-			s.Advance(30 * time.Second)
-			ada.expect(reconnect)
-		},
-		"a request precedes the recheck": func(s *site, ada *page) {
-			ada.send("follow", theChat).expect("not_found")
-			s.expireLogins()
-			ada.send("call", saying("hi")).expect(reconnect)
-		},
-		"a call loses its access, and others keep theirs": func(s *site, ada *page) {
-			ada.send("follow", theChat).expect("not_found")
-			s.Advance(time.Minute)
-			ada.send("call", saying("hi")+`,"key":"bob",`+adasLogin).expect(reconnect)
-		},
-		"the socket was opened before the login": func(s *site, ada *page) {
-			s.expireLogins()
-			s.Advance(time.Minute)
-			ada.send("follow", theChat).expect(reconnect)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t)
-				scenario(s, s.open("ada"))
-				s.expireLogins()
-				s.open("ada").send("follow", theChat).send("call", saying("hi")+","+adasLogin).expect(refused, refused)
-			})
-		})
-	}
-}
-
-func TestARefusalDoesNotInterruptAWorkingLegacyPage(t *testing.T) {
+func TestARefusalDoesNotInterruptAWorkingPage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -76,7 +37,6 @@ func TestARefusalNamesItsSource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.protocols = []string{"segue.2", "segue.1"}
 		s.ban("eve", "hi")
 		s.open("eve").send("follow", theChat).expect(`"forbidden".*"final":true`)
 
@@ -96,13 +56,15 @@ func TestAQuietSubscriptionIsAcknowledged(t *testing.T) {
 		s.say("lobby", line{Text: "hi"})
 		cursor := s.open("bob").send("follow", theChat).expect("hi")
 
-		p := s.openSlow("segue.2", "segue.1")
-		p.send("follow", theChat+`,"after":"`+cursor+`"`)
+		for _, protocols := range [][]string{{"segue.2"}, nil} {
+			p := s.openSlow(protocols...)
+			p.send("follow", theChat+`,"after":"`+cursor+`"`)
 
-		for _, want := range []string{`^0\nevent: hello\n.*"release":"[0-9a-f]{32}"`, `^1\n$`} {
-			_, got, err := p.conn.Read(t.Context())
-			if err != nil || !regexp.MustCompile(want).Match(got) {
-				t.Fatalf("got %q, %v, want %q", got, err, want)
+			for _, want := range []string{`^0\nevent: hello\n.*"release":"[0-9a-f]{32}"`, `^1\n$`} {
+				_, got, err := p.conn.Read(t.Context())
+				if err != nil || !regexp.MustCompile(want).Match(got) {
+					t.Fatalf("got %q, %v, want %q", got, err, want)
+				}
 			}
 		}
 	})

@@ -1,6 +1,6 @@
 // The browser's side of Segue's package live. segue.d.ts describes the API, and docs/internals/streams.md the protocol.
 
-const PROTOCOLS = ["segue.2", "segue.1"];
+const PROTOCOL = "segue.2";
 const SILENCE = 15_000; // three heartbeats
 const PONG_AFTER = 2_000;
 const RESEND_WINDOW = 60_000; // half the time for which a process remembers a request ID
@@ -94,7 +94,7 @@ class Link {
   constructor(url, serial, handlers) {
     this.serial = serial;
     this.#handlers = handlers;
-    this.#socket = new WebSocket(url, PROTOCOLS);
+    this.#socket = new WebSocket(url, PROTOCOL);
     this.#socket.onmessage = ({ data }) => this.#receive(data);
     this.#socket.onclose = ({ code }) => handlers.onLost(this, code !== SERVICE_RESTART);
     this.#expectMessage();
@@ -108,7 +108,7 @@ class Link {
     if (request.isCall && request.mayHaveRun) frame.expires = Math.ceil((this.age() + RESEND_WINDOW - request.age()) / 1000);
     const size = new TextEncoder().encode(JSON.stringify(frame)).length;
     if (size > this.hello.bytes) return { code: "too_large", message: `the request has ${size} bytes, the limit is ${this.hello.bytes}` };
-    Object.assign(request, { link: this, id: frame.id, sinceSent: stopwatch() });
+    Object.assign(request, { link: this, id: frame.id });
     this.sent.set(frame.id, request);
     this.send(lacksLogin(request) ? { ...frame, message: undefined } : frame);
   }
@@ -147,7 +147,7 @@ class Link {
     const newline = text.indexOf("\n");
     const id = Number(text.slice(0, newline));
     const body = text.slice(newline + 1);
-    if (id === 0) return body ? this.#greeted(parseEvent(body)) : this.#heartbeat();
+    if (id === 0) return body ? this.#greeted(parseEvent(body)) : undefined;
     const events = this.#join(body);
     if (this.sent.has(id)) this.#handlers.onEvents(this.sent.get(id), events);
   }
@@ -166,14 +166,6 @@ class Link {
     this.hello = data;
     this.#sinceSent = this.age = stopwatch();
     this.#handlers.onGreeted();
-  }
-
-  // A node that speaks only segue.1 does not acknowledge a subscription, so the lack of a refusal must do.
-  #heartbeat() {
-    if (this.#socket.protocol === PROTOCOLS[0]) return;
-    for (const request of this.sent.values()) {
-      if (!request.isCall && request.sinceSent() > PONG_AFTER) this.#handlers.onEvents(request, []);
-    }
   }
 }
 

@@ -102,7 +102,7 @@ func TestALargeAnswerCrossesASlowLink(t *testing.T) {
 	}
 }
 
-func TestABacklogReachesALegacyPageInWholeEvents(t *testing.T) {
+func TestABacklogCrossesASlowLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -113,20 +113,10 @@ func TestABacklogReachesALegacyPageInWholeEvents(t *testing.T) {
 
 		s.say("lobby", line{Text: "last"})
 
-		p := s.openSlow("segue.1")
+		p := s.openSlow("segue.2")
 		p.send("follow", `"stream":"public"`)
 
-		events := 0
-
-		for _, body := range p.readUntil("last") {
-			if !strings.HasPrefix(body, "id: ") || !strings.HasSuffix(body, "}\n\n") {
-				t.Fatalf("a message of %d bytes splits an event", len(body))
-			}
-
-			events += strings.Count(body, "\ndata: ")
-		}
-
-		if events != 51 {
+		if events := strings.Count(strings.Join(p.readUntil("last"), ""), "\ndata: "); events != 51 {
 			t.Errorf("got %d events, want 51", events)
 		}
 	})

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -35,11 +34,7 @@ type socket struct {
 	h       *Handler
 	request *http.Request
 	conn    *websocket.Conn
-	legacy  bool // the page speaks [legacyProtocol]
 	opened  time.Time
-
-	firstFrame  time.Time              // set before any request starts
-	lastAllowed atomic.Pointer[Access] // the latest access that a legacy page was granted
 
 	writing   chan struct{} // a lock, so that the pieces of an event are adjacent
 	rejecting chan struct{} // a semaphore for the reports of requests that were not started
@@ -57,7 +52,7 @@ func newSocket(h *Handler, r *http.Request, conn *websocket.Conn) *socket {
 	conn.SetReadLimit(int64(h.cfg.MaxFrameBytes))
 
 	return &socket{
-		h: h, request: r, conn: conn, legacy: conn.Subprotocol() != protocol, opened: time.Now(),
+		h: h, request: r, conn: conn, opened: time.Now(),
 		writing: make(chan struct{}, 1), rejecting: make(chan struct{}, maxCalls+h.cfg.MaxSubscriptions),
 		memory:        membudget.Claim{Pool: h.node.Memory},
 		subscriptions: map[uint32]context.CancelCauseFunc{}, lastCalls: map[segue.Address]chan struct{}{},
@@ -127,10 +122,6 @@ func (s *socket) read(ctx context.Context) {
 			_ = s.conn.Close(websocket.StatusPolicyViolation, err.Error())
 
 			return
-		}
-
-		if s.firstFrame.IsZero() {
-			s.firstFrame = time.Now()
 		}
 
 		s.dispatch(ctx, f)

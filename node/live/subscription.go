@@ -103,7 +103,7 @@ func (sub *subscription) reauthorize(ctx context.Context) error {
 		}
 
 		if member != g.access.Member {
-			return sub.socket.revoked()
+			return errForbidden
 		}
 	}
 
@@ -122,9 +122,7 @@ func (sub *subscription) begin(ctx context.Context, g *grant) {
 		}
 	})
 
-	if !sub.socket.legacy {
-		sub.socket.send(ctx, sub.id)
-	}
+	sub.socket.send(ctx, sub.id)
 }
 
 // deliver sends events or a temporary error, and reports whether the subscription continues.

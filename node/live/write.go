@@ -3,7 +3,6 @@ package live
 import (
 	"bytes"
 	"context"
-	"io"
 	"strconv"
 	"sync"
 	"unicode/utf8"
@@ -70,9 +69,8 @@ func pieceLength(text []byte) int {
 // A pieceWriter writes the pieces of one call of [socket.send].
 type pieceWriter struct {
 	socket   *socket
-	header   int            // bytes of the line that begins each piece
-	midEvent bool           // the last piece has ended inside an event
-	message  io.WriteCloser // the unfinished message to a page that needs whole events
+	header   int  // bytes of the line that begins each piece
+	midEvent bool // the last piece has ended inside an event
 }
 
 // write sends a piece. It refuses to begin an event once ctx has ended.
@@ -85,26 +83,7 @@ func (w *pieceWriter) write(ctx context.Context, piece []byte) bool {
 	ctx = context.WithoutCancel(ctx)
 	w.midEvent = len(piece) > w.header && !bytes.HasSuffix(piece, eventsEnd)
 
-	var err error
-
-	switch {
-	case w.message != nil:
-		piece = piece[w.header:]
-	case w.midEvent && w.socket.legacy:
-		w.message, err = w.socket.conn.Writer(ctx, websocket.MessageText)
-	default:
-		return w.socket.conn.Write(ctx, websocket.MessageText, validText(piece)) == nil
-	}
-
-	if err == nil {
-		_, err = w.message.Write(validText(piece))
-	}
-
-	if err == nil && !w.midEvent {
-		err, w.message = w.message.Close(), nil
-	}
-
-	return err == nil
+	return w.socket.conn.Write(ctx, websocket.MessageText, validText(piece)) == nil
 }
 
 // validText replaces invalid UTF-8, which a json.RawMessage may hold. A browser would close the socket on it after each reconnect.

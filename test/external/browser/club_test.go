@@ -8,7 +8,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -26,18 +25,8 @@ import (
 	"github.com/segue-cluster/segue/node/live"
 )
 
-// The modules that a club serves.
-const (
-	currentModule  = "/live/segue.js"
-	releasedModule = "/segue-0.5.0.js?club.posts=1&club.post=1.1&club.archive=1.1"
-)
-
-var (
-	//go:embed testdata/club.js
-	clubScript string
-	//go:embed testdata/segue-0.5.0.js
-	releasedSource string
-)
+//go:embed testdata/club.js
+var clubScript string
 
 type (
 	clubPost    struct{ From, Text string }
@@ -104,10 +93,6 @@ func newClub(browser context.Context, t *testing.T) *club {
 	mux.HandleFunc("/expire", c.expireOthers)
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "<!doctype html><script>%s</script>", clubScript)
-	})
-	mux.HandleFunc("/segue-0.5.0.js", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "text/javascript")
-		io.WriteString(w, releasedSource)
 	})
 
 	c.server = httptest.NewServer(mux)
@@ -191,12 +176,12 @@ func (c *club) authorize(r *http.Request, a live.Access) (string, error) {
 	}
 }
 
-// open loads the page from an address, logs in, and connects with a module.
-func (c *club) open(url, name, module string) {
+// open loads the page from an address, logs in, and connects.
+func (c *club) open(url, name string) {
 	c.t.Helper()
 
 	must(c.t, chromedp.Do(c.page, chromedp.Navigate(url)))
-	c.await(fmt.Sprintf("await login(%q); await start(%q); return ''", name, module))
+	c.await(fmt.Sprintf("await login(%q); await start('/live/segue.js'); return ''", name))
 	expect(c.page, c.t, "live.state", "open")
 }
 

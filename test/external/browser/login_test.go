@@ -10,27 +10,20 @@ const welcome = "host: welcome"
 
 func loginScenarios() map[string]clubScenario {
 	return map[string]clubScenario{
-		"renewed cookie":        func(c *club) { renewCookie(c, currentModule) },
-		"renewed cookie, 0.5.0": func(c *club) { renewCookie(c, releasedModule) },
-		"other member":          func(c *club) { changeMember(c, currentModule) },
-		"other member, 0.5.0":   func(c *club) { changeMember(c, releasedModule) },
-		"logout":                func(c *club) { logOut(c, false) },
-		"logout, middleware":    func(c *club) { logOut(c, true) },
-		"guest logs in":         guestLogsIn,
-		"real refusal":          realRefusal,
+		"renewed cookie":     renewCookie,
+		"other member":       changeMember,
+		"logout":             func(c *club) { logOut(c, false) },
+		"logout, middleware": func(c *club) { logOut(c, true) },
+		"guest logs in":      guestLogsIn,
+		"real refusal":       realRefusal,
 	}
 }
 
 // Each renewal revokes the cookie of the open socket, while calls are in flight.
-func renewCookie(c *club, module string) {
+func renewCookie(c *club) {
 	const rounds, calls = 3, 10
 
-	renew := `login("ada")`
-	if module == releasedModule { // it tries only one new socket, which must not overtake the new cookie
-		renew = `await fetch("/login?name=ada&keep=1").then(() => fetch("/expire"))`
-	}
-
-	c.open(c.server.URL, "ada", module)
+	c.open(c.server.URL, "ada")
 	c.run(`follow("members")`)
 
 	want := []string{welcome}
@@ -41,10 +34,10 @@ func renewCookie(c *club, module string) {
 			want = append(want, fmt.Sprintf("ada: %d.%d", round, i))
 		}
 
-		c.expectResult(fmt.Sprintf(`const renewal = %s
+		c.expectResult(fmt.Sprintf(`const renewal = login("ada")
 			const outcomes = await Promise.all(Array.from({length: %d}, (_, i) => say("%d." + i)))
 			await renewal
-			return [...new Set(outcomes)]`, renew, calls, round), "ok")
+			return [...new Set(outcomes)]`, calls, round), "ok")
 		c.announce("members", "next")
 		want = append(want, "host: next")
 		c.expectList("texts", want...)
@@ -52,16 +45,13 @@ func renewCookie(c *club, module string) {
 
 	c.expectResult(`return say("last")`, "ok")
 	c.expectList("texts", append(want, "ada: last")...)
-
-	if module == currentModule {
-		c.expectList("errors")
-		c.expectList("states", "open")
-	}
+	c.expectList("errors")
+	c.expectList("states", "open")
 }
 
 // A call that was sent for one member does not run as the next.
-func changeMember(c *club, module string) {
-	c.open(c.server.URL, "ada", module)
+func changeMember(c *club) {
+	c.open(c.server.URL, "ada")
 	c.expectResult(`return say("first")`, "ok")
 	c.expectResult(`await login("bob"); return say("meant for ada").then(x => x === "ok")`, "false")
 	c.expectResult(`return say("second")`, "ok")
@@ -70,7 +60,7 @@ func changeMember(c *club, module string) {
 }
 
 func logOut(c *club, guarded bool) {
-	c.open(c.server.URL, "ada", currentModule)
+	c.open(c.server.URL, "ada")
 	c.guarded.Store(guarded)
 	c.run(`follow("members")`)
 	c.expectList("texts", welcome)
@@ -90,7 +80,7 @@ func logOut(c *club, guarded bool) {
 
 // The socket's cookie is still good for what the page has.
 func guestLogsIn(c *club) {
-	c.open(c.server.URL, "", currentModule)
+	c.open(c.server.URL, "")
 	c.run(`follow("public")`)
 	c.expectList("texts", welcome)
 	c.await(`await login("ada"); follow("members")`)
@@ -102,7 +92,7 @@ func guestLogsIn(c *club) {
 
 // A watch repeats its answer on each new socket, so it shows whether the page has kept its first one.
 func realRefusal(c *club) {
-	c.open(c.server.URL, "ada", currentModule)
+	c.open(c.server.URL, "ada")
 	c.run(`live.watch("club/members", "archive", {onAnswer: a => seen.answers.push(a.Posts[0].Text)}); follow("staff")`)
 	c.expectList("errors", "forbidden final")
 	c.expectHandshakes(3)

@@ -84,7 +84,7 @@ func slowAnswer(c *club) {
 	}
 
 	url, _ := c.slowLink(fastRate, count*len(text)/longTransfer)
-	c.open(url, "ada", currentModule)
+	c.open(url, "ada")
 	c.run(`live.follow("club/members", "posts", {query: "archive", onError, onEvent: post => seen.texts.push(post.Text),
 		onAnswer: ({Posts}) => seen.answers.push(Posts.map(post => post.Text).join("").replace(/€+$/, x => x.length))})`)
 	c.expectList("answers", fmt.Sprint("welcome", count*largeText))
@@ -96,7 +96,7 @@ func slowAnswer(c *club) {
 // The call also outlasts its minute for resending, whose timer the page shortens.
 func slowCall(c *club) {
 	url, _ := c.slowLink(3*largeText/longTransfer, fastRate)
-	c.open(url, "ada", currentModule)
+	c.open(url, "ada")
 	c.expectResult(`return say("first")`, "ok")
 	c.run(`const original = setTimeout; window.setTimeout = (f, delay) => original(f, delay === 60000 ? 1000 : delay)`)
 	c.expectResult(fmt.Sprintf(`return say("€".repeat(%d))`, largeText), "ok")
@@ -107,7 +107,7 @@ func slowCall(c *club) {
 func deadLink(c *club) {
 	url, cut := c.slowLink(fastRate, largeText)
 	c.announce("members", strings.Repeat("€", largeText))
-	c.open(url, "ada", currentModule)
+	c.open(url, "ada")
 	c.run(`follow("members")`)
 	expect(c.page, c.t, "seen.pieces > 0", true)
 	cut()

@@ -36,7 +36,7 @@ func (c *club) deploy(edit func(*live.Config)) {
 }
 
 func (c *club) openAndFollow() {
-	c.open(c.server.URL, "ada", currentModule)
+	c.open(c.server.URL, "ada")
 	c.run(`follow("members")`)
 	c.expectList("texts", welcome)
 }

@@ -48,7 +48,10 @@ func visit(ctx context.Context, addr string, user int, refusals []int) {
 
 	socket.Read(ctx) // the greeting
 	socket.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"watch","id":1,"kind":"counter","key":"%d","name":"get","message":{}}`, user))
-	socket.Read(ctx)
+
+	if _, text, _ := socket.Read(ctx); string(text) == "1\n" { // the acknowledgement precedes the answer
+		socket.Read(ctx)
+	}
 }
 
 // deployWebsite replaces one program by another while users visit it, and returns the ended rollout as each node reports it.

@@ -64,7 +64,7 @@ func (s *site) openPage(client int) {
 	defer cancel()
 
 	conn, _, err := websocket.Dial(s.t.Context(), "http://"+target(s.old[0], "/live/socket"), &websocket.DialOptions{
-		HTTPClient: s.old[0].HTTPClient(), HTTPHeader: http.Header{"X-Forwarded-For": {addressOf(client)}}, Subprotocols: []string{"segue.1"},
+		HTTPClient: s.old[0].HTTPClient(), HTTPHeader: http.Header{"X-Forwarded-For": {addressOf(client)}}, Subprotocols: []string{"segue.2"},
 	})
 	fleettest.Must(s.t, err)
 
