@@ -22,9 +22,8 @@ const ClusterNotes segue.Revision = 0
 // cluster.
 //
 // Notes are replicated without a command of their own: [Note.Command] is a RolloutAdvance to the invalid phase 0.
-// Every version of Segue refuses that advance, and versions that know notes store the note regardless. No
-// command's outcome depends on a note. Nodes of Segue 0.1.0 omit notes from their snapshots, so readers must
-// tolerate missing ones.
+// The table refuses that advance, and stores the note regardless. No command's outcome depends on a note. A snapshot
+// that Segue 0.1.0 stored has no notes, so readers must tolerate missing ones.
 //
 // Segue reads and writes its notes only through the typed table in package internal/shard/notes.
 type Note struct {

@@ -10,9 +10,8 @@ const (
 	StorageShared         // in a database: any node with that database can take its shards over
 )
 
-// The log records a member's storage in the two lowest bits of its start token. Unlike a new field, this needs no
-// higher command level. Segue 0.1.0 treats the token as opaque and always sets the lowest bit, which reads as
-// StorageNone.
+// The log records a member's storage in the two lowest bits of its start token. The tokens that Segue 0.1.0
+// stored all have the lowest bit set, which reads as StorageNone.
 const (
 	startVolatile = 0b001
 	startLocal    = 0b010

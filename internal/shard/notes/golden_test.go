@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// A sample is a write whose Raft entry Segue 0.3.0 has left in a golden file.
+// A sample is a write whose Raft entry a released version has left in a golden file.
 type sample struct {
 	golden string
 	spec   string // key of its row in the table
@@ -111,7 +111,7 @@ func samples() []sample {
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
 		sampleOf("order", "order", notes.Order.Of(1), notes.Ordering{
-			Request: "r", Adds: true, Removes: true, Older: true, Order: &admin.Order{First: admin.ShardsFirst, Reason: "why"},
+			Request: "r", Adds: true, Removes: true, Order: &admin.Order{First: admin.ShardsFirst, Reason: "why"},
 			Stages: []notes.Stage{{Shards: 50}, {Shards: 100, Clients: 50}, {Shards: 100, Clients: 100}}, Added: 1,
 		}),
 		sampleOf("needed", "needed", notes.Needed.Of(1), []segue.ShardID{0, 5, 70}),

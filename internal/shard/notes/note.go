@@ -20,7 +20,7 @@ type Note[V any] struct {
 	// Value is the zero value unless Found is set.
 	Value V
 	// Found is false if the note was never written, was evicted, or has a format that this release
-	// cannot read. Nodes of Segue 0.1.0 omit all notes from their snapshots.
+	// cannot read. A snapshot that Segue 0.1.0 stored has no notes.
 	Found bool
 
 	key    Key[V]

@@ -142,23 +142,14 @@ func TestAllYieldsOneKindNewestFirst(t *testing.T) {
 	}
 }
 
-//nolint:staticcheck // it tests the deprecated methods
-func TestReleasedMethodsAgreeOnReplaceable(t *testing.T) {
+// Segue 0.7.0 stored the field "older" beside nodes of earlier versions.
+func TestStoredOrderWithARetiredField(t *testing.T) {
 	t.Parallel()
 
-	table, key := notestest.NewTable(), notes.Replaceable.Of(7)
+	table := notestest.NewTable()
+	table.Apply(table.Index+1, ownership.Note{Revision: 1, Key: "order", Version: 1, Value: `{"request":"r","adds":true,"older":true}`}.Command())
 
-	for range 2 {
-		table.Apply(table.Index+1, table.ToggleReplaceable(7).Command())
-
-		if !key.Read(table).Value || !table.Replaceable(7) {
-			t.Errorf("not replaceable after a toggle: %+v", table.Notes)
-		}
-
-		set(t, notestest.NewLog(table), key, false)
-
-		if table.Replaceable(7) {
-			t.Errorf("replaceable after a withdrawal: %+v", table.Notes)
-		}
+	if n := notes.Order.Of(1).Read(table); !n.Found || !n.Value.Adds {
+		t.Errorf("read %+v, want the stored order", n.Value)
 	}
 }

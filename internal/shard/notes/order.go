@@ -19,8 +19,6 @@ type Ordering struct {
 	// Adds is set if the target release has something that the source lacks, and Removes in the opposite case.
 	Adds    bool `json:"adds,omitempty"`
 	Removes bool `json:"removes,omitempty"`
-	// Older is set if a member runs Segue 0.6.0 or earlier, which ignores this note.
-	Older bool `json:"older,omitempty"`
 
 	// Order is nil if shards and clients move together. Otherwise Stages takes the place of the rollout's percentages.
 	Order  *admin.Order `json:"order,omitempty"`

@@ -20,25 +20,23 @@ var (
 		Spec{Key: "{hook}", Owner: "hooks", Versioning: EveryWrite, Eviction: WithRollouts}, hookCodec())}
 
 	// Answers holds the result of the gate "answers", which compares the behavior of both releases. That gate is
-	// not among the rollout's stored gates, because a leader of an older version of Segue could not evaluate it.
+	// not among the rollout's stored gates, because it is evaluated before the rollout starts.
 	Answers = PerRollout[AnswersResult]{declare(
 		Spec{Key: "answers", Owner: "answers", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[AnswersResult]())}
 
-	// Regressions holds the entry points that failed the gate "errors", and which of them an operator has accepted. A
-	// leader of Segue 0.5.0 ignores it.
+	// Regressions holds the entry points that failed the gate "errors", and which of them an operator has accepted.
 	Regressions = PerRollout[[]admin.Regression]{declare(
 		Spec{Key: "regressions", Owner: "gates", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[[]admin.Regression]())}
 
-	// FirstStage holds the shards that a rollout moves first. A leader of Segue 0.3.0 ignores it.
+	// FirstStage holds the shards that a rollout moves first.
 	FirstStage = PerRollout[ChosenShards]{declare(
 		Spec{Key: "first-stage", Owner: "api", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[ChosenShards]())}
 
-	// Order holds the order of a rollout's shards and clients. Read it with [OrderOf]. Segue 0.6.0 ignores it.
+	// Order holds the order of a rollout's shards and clients. Read it with [OrderOf].
 	Order = PerRollout[Ordering]{declare(
 		Spec{Key: "order", Owner: "order", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[Ordering]())}
 
-	// Needed holds the shards for which calls have waited, which a rollout moves ahead of their stage. A leader of Segue 0.6.0
-	// ignores it.
+	// Needed holds the shards for which calls have waited, which a rollout moves ahead of their stage.
 	Needed = PerRollout[[]segue.ShardID]{declare(
 		Spec{Key: "needed", Owner: "ahead", Versioning: EveryChange, Eviction: WithRollouts}, shardsCodec())}
 
@@ -46,8 +44,7 @@ var (
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}
 
-	// Trial is true while the source release of an automatic rollout keeps mirroring after the bake. A leader of
-	// Segue 0.4.0 ignores it.
+	// Trial is true while the source release of an automatic rollout keeps mirroring after the bake.
 	Trial = PerRollout[bool]{declare(
 		Spec{Key: "trial", Owner: "rollout", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[bool]())}
 
@@ -57,7 +54,7 @@ var (
 		Spec{Key: "restarts", Owner: "major", Versioning: EveryChange, Eviction: Never}, jsonCodec[map[string]Restart]()))
 
 	// Unconsented holds, by kind, a major version that has met an older one in service and has no consent to end its
-	// processes. Segue 0.6.0 ignores it.
+	// processes.
 	Unconsented = single(declare(
 		Spec{Key: "unconsented", Owner: "major", Versioning: EveryChange, Eviction: Never}, jsonCodec[map[string]Waiting]()))
 
@@ -66,12 +63,11 @@ var (
 	Roster = single(declare(
 		Spec{Key: "roster", Owner: "autorollout", Versioning: EveryChange, Eviction: Never}, jsonCodec[[]string]()))
 
-	// Releases holds the standing of recent releases. Read it with package rights. Segue 0.6.0 ignores it.
+	// Releases holds the standing of recent releases. Read it with package rights.
 	Releases = single(declare(
 		Spec{Key: "releases", Owner: "approval", Versioning: EveryChange, Eviction: Never}, jsonCodec[Record]()))
 
-	// Automatic is set before a node with automatic rollouts joins. Such a node serves only with an approval. Segue 0.6.0
-	// ignores it.
+	// Automatic is set before a node with automatic rollouts joins. Such a node serves only with an approval.
 	Automatic = PerStart[Marker]{declare(
 		Spec{Key: "automatic/{start}", Owner: "cluster", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("automatic"))}
 
@@ -80,7 +76,6 @@ var (
 		Spec{Key: "webhook", Owner: "hooks", Versioning: EveryWrite, Eviction: Never}, jsonCodec[WebhookCursor]()))
 
 	// Backups holds the outcome of the latest backup that the cluster took by itself. Each write makes the nodes list their backups.
-	// Segue 0.6.0 ignores it.
 	Backups = single(declare(
 		Spec{Key: "backups", Owner: "archive", Versioning: EveryWrite, Eviction: Never}, jsonCodec[BackupOutcome]()))
 
@@ -122,12 +117,12 @@ var (
 		Spec{Key: "reserving/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
 	// Restoring is true while an incarnation has a checkpoint that it could restore again after a crash, so that
-	// any leader awaits it. A leader of Segue 0.5.0 ignores it.
+	// any leader awaits it.
 	Restoring = PerIncarnation[bool]{declare(
 		Spec{Key: "restoring/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
 	// Resumed holds the shards that an incarnation resumed without a comparison with their other copy, which is then
-	// retained if it is ahead. A leader of Segue 0.5.0 writes none.
+	// retained if it is ahead.
 	Resumed = PerIncarnation[Resumption]{declare(
 		Spec{Key: "resumed/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, resumptionCodec())}
 
@@ -142,18 +137,15 @@ var (
 	Overdue = PerIncarnation[bool]{declare(
 		Spec{Key: "overdue/{inc}", Owner: "shutdown", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
-	// Ephemeral is set if the data directory of an incarnation is deleted with its pod or container. A leader of Segue 0.6.0
-	// ignores it.
+	// Ephemeral is set if the data directory of an incarnation is deleted with its pod or container.
 	Ephemeral = PerIncarnation[Marker]{declare(
 		Spec{Key: "ephemeral/{inc}", Owner: "shutdown", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("ephemeral"))}
 
-	// Failover holds the failover time of an incarnation that does not use the default. A leader of Segue 0.4.0
-	// ignores it.
+	// Failover holds the failover time of an incarnation that does not use the default.
 	Failover = PerIncarnation[FailoverTimes]{declare(
 		Spec{Key: "failover/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[FailoverTimes]())}
 
-	// Operator announces an operator's request, which nodes report as an audit event. Versions of Segue before
-	// 0.3.0 ignore it.
+	// Operator announces an operator's request, which nodes report as an audit event.
 	Operator = Announcement{register(
 		Spec{Key: "operator.{operation}", Owner: "api", Versioning: Unversioned, Eviction: NotStored})}
 )

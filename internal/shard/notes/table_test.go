@@ -91,7 +91,7 @@ func TestNoFurtherFactIsCarriedByTheVersion(t *testing.T) {
 	}
 }
 
-var rawCall = regexp.MustCompile(`^(Note/2|Command/0|Replaceable/1|ToggleReplaceable/1)$`)
+var rawCall = regexp.MustCompile(`^(Note/2|Command/0)$`)
 
 // rawUses returns the expressions in a source file that bypass the table.
 func rawUses(t *testing.T, source []byte) (found []string) {
@@ -136,11 +136,11 @@ func TestOnlyTheTableHandlesRawNotes(t *testing.T) {
 	t.Parallel()
 
 	const planted = `package p
-		var _ = []any{ownership.Note{}, t.Note(0, "k"), t.Notes[0].Command(), t.ToggleReplaceable(1), ownership.RolloutAdvance{Request: "k"}}
+		var _ = []any{ownership.Note{}, t.Note(0, "k"), t.Notes[0].Command(), ownership.RolloutAdvance{Request: "k"}}
 		var _ = []any{ownership.RolloutAdvance{}, ownership.RolloutAdvance{Phase: 1}, sockets.Note()}`
 
-	if got := rawUses(t, []byte(planted)); len(got) != 5 {
-		t.Fatalf("found %q, want the five expressions of the first line", got)
+	if got := rawUses(t, []byte(planted)); len(got) != 4 {
+		t.Fatalf("found %q, want the four expressions of the first line", got)
 	}
 
 	tree, checked := os.DirFS(root), 0

@@ -132,7 +132,8 @@ func (r *Record) apply(ro *ownership.Rollout) {
 	}
 }
 
-// onlyHeld reports whether the source of a rollout had no right to serve. Segue 0.6.0 takes any owner of shards for the source.
+// onlyHeld reports whether the source of a rollout had no right to serve. The rollouts that Segue 0.6.0 stored may name any owner
+// of shards as their source.
 func (r *Record) onlyHeld(release string) bool {
 	switch v := r.Recorded(release); {
 	case v.Standing == admin.Approved, v.Standing == admin.Superseded:

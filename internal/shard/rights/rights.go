@@ -26,8 +26,8 @@ type Rights struct {
 	Heir ownership.Heirs
 }
 
-// Automatic reports whether a member has declared that it serves only with an approval. A node without automatic rollouts, or
-// one of Segue 0.6.0, has all rights, and its standing only orders the targets of a drain.
+// Automatic reports whether a member has declared that it serves only with an approval. A node without automatic rollouts
+// has all rights, and its standing only orders the targets of a drain.
 func Automatic(t *ownership.Table, m *ownership.Member) bool {
 	return m.Hosting && notes.Automatic.Of(m.Start).Read(t).Found
 }

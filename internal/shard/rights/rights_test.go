@@ -51,7 +51,7 @@ func (c *cluster) amend(change func(*rights.Record)) *cluster {
 
 func (c *cluster) store() *cluster { return c.amend(func(*rights.Record) {}) }
 
-// joinPlain adds a node without automatic rollouts, or of Segue 0.6.0.
+// joinPlain adds a node without automatic rollouts.
 func (c *cluster) joinPlain(release string) *cluster {
 	c.Index++
 	c.last = segue.NodeID{byte(c.Index), byte(c.Index >> 8)}

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
-// A release can enter service without a verdict if it needs none: its nodes have no automatic rollouts or run Segue 0.6.0, or it
+// A release can enter service without a verdict if it needs none: its nodes have no automatic rollouts, or it
 // was approved before and has taken the shards back. The record follows these changes.
 
 // followBuild approves the release that the note of the build in service names, if that has changed. Nodes from before a

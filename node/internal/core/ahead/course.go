@@ -52,7 +52,7 @@ func courseOf(t *ownership.Table) course {
 	running := c.active && ro.Phase != ownership.Paused
 
 	// Without a bake, the stage limits the state that a crash of the new release can lose.
-	c.open = running && shards > 0 && !held && (ro.Bake > 0 || c.returns) && (o.Adds || o.Removes) && !o.Older
+	c.open = running && shards > 0 && !held && (ro.Bake > 0 || c.returns) && (o.Adds || o.Removes)
 	c.leaving = c.open || (running && shards == 100)
 
 	return c

@@ -87,7 +87,7 @@ func (e *Expediter) send(ctx context.Context) {
 		return OpExpedite.Ask(ctx, e.peers, owner, &ExpediteRequest{Shards: byOwner[owner]})
 	}
 
-	// A failure needs no retry, since waiting calls ask again. Segue 0.6.0 does not support the request, and keeps its order.
+	// A failure needs no retry, since waiting calls ask again.
 	_, _ = peer.All(ctx, slices.Collect(maps.Keys(byOwner)), ask)
 }
 

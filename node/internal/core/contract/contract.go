@@ -20,7 +20,6 @@ type Contract struct {
 	Release string
 	// Heads has the version of each message, reply and event by the name of its schema, and 0 for a message without content.
 	Heads map[string]schema.Version
-	// Steps is nil for a node of Segue 0.6.0 or earlier.
 	Steps Steps
 }
 
@@ -126,9 +125,7 @@ func (c *Contract) lackOf(other *Contract, name string) Lack {
 		return Whole
 	case own == theirs, own == 0:
 		return Nothing
-	case theirs == 0,
-		own > theirs && (c.Steps == nil || c.Steps[name].Added > theirs),
-		own < theirs && (other.Steps == nil || other.Steps[name].Dropped > own):
+	case theirs == 0, own > theirs && c.Steps[name].Added > theirs, own < theirs && other.Steps[name].Dropped > own:
 		return Fields
 	}
 

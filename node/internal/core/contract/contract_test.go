@@ -74,15 +74,3 @@ func TestNewHandlerIsNamedWithoutItsReply(t *testing.T) {
 		t.Errorf("Describe() = %q, want %q", got, want)
 	}
 }
-
-func TestUnknownStepsMayAddAndDrop(t *testing.T) {
-	t.Parallel()
-
-	old := offering(t, schema.MustDefine[one]("cart.add", 1))
-	next := offering(t, schema.MustDefine[renamed]("cart.add", 2, schema.Lens(1, "Rename.", schema.Rename("Name", "Title"))))
-	next.Steps = nil
-
-	if next.Beyond(old) == nil || old.Beyond(next) == nil {
-		t.Errorf("the gaps are %v and %v, want the message in both", next.Beyond(old), old.Beyond(next))
-	}
-}

@@ -32,7 +32,8 @@ const errChecking PendingError = "checking whether this release can take the clu
 
 // A Waiver holds the peers' reasons to let a node become ready regardless of the check. It is part of the wire format.
 type Waiver struct {
-	Allowed bool `msgpack:"a"` // an operator has allowed the release; only Segue 0.6.0 and earlier read it
+	// Kept for 0.7.0: it sends Allowed, which neither release reads.
+	Allowed bool `msgpack:"a"`
 	Reader  bool `msgpack:"r"` // the release can read state that is parked at the peer
 	// Consent is set if an operator has accepted that a schema.Restart step of this release ends processes. A
 	// check that failed because of that step may then pass.

@@ -14,7 +14,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/release/approval"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
@@ -329,19 +328,11 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 	case v.lacksData(ro):
 	case j.Fixes, j.Verdict == gate.Pass && (added || v.InPhase >= wait):
 		return true, ""
-	case j.Verdict != gate.Pass && !idle(&j):
+	case j.Verdict != gate.Pass && !j.Idle:
 		return false, cmp.Or(j.Why, "the gates have not been evaluated yet")
 	case min(v.InPhase, v.Observed) >= wait: // a node that takes over the gates counts the runs afresh
 		return true, ""
 	}
 
 	return false, fmt.Sprintf("observing it for %v", wait)
-}
-
-// idle reports whether every gate that has not passed has merely seen too few turns to judge.
-func idle(j *rollout.Judgement) bool {
-	// A leader on Segue 0.1.0 does not set Idle.
-	return j.Idle || (j.Verdict == gate.NoData && len(j.Each) > 0 && !slices.ContainsFunc(j.Each, func(o gate.Opinion) bool {
-		return o.Verdict != gate.Pass && !wiretext.IsTooFewTurns(o.Why)
-	}))
 }

@@ -133,10 +133,9 @@ func TestDecide(t *testing.T) {
 	t.Parallel()
 
 	var (
-		pass       = rollout.Judgement{Verdict: gate.Pass}
-		idle       = rollout.Judgement{Idle: true, Why: "too few turns"}
-		legacyIdle = rollout.Judgement{Why: "too few", Each: []gate.Opinion{{Why: "errors: the new release ran 0 turns, 100 are needed to judge"}}}
-		silent     = rollout.Judgement{Why: "no answer", Each: []gate.Opinion{{Why: "no answer"}}}
+		pass   = rollout.Judgement{Verdict: gate.Pass}
+		idle   = rollout.Judgement{Idle: true, Why: "too few turns"}
+		silent = rollout.Judgement{Why: "no answer", Each: []gate.Opinion{{Why: "no answer"}}}
 
 		canary    = func() *world { return newWorld(3).join("2").start("2") }
 		withdraw  = func(w *world) { w.end(ownership.RolledBack, "no node of release 2 is left").join("2") }
@@ -177,7 +176,6 @@ func TestDecide(t *testing.T) {
 		"pass too early":            {canary().judge(0, pass).with(early), "wait"},
 		"fail":                      {canary().judge(0, rollout.Judgement{Verdict: gate.Fail, Why: "errors"}), "wait"},
 		"idle":                      {canary().judge(0, idle), "next stage"},
-		"idle under 0.1.0":          {canary().judge(0, legacyIdle), "next stage"},
 		"idle, a new evaluator":     {canary().judge(0, idle).with(takenOver), "wait"},
 		"URL without data":          {canary().judge(0, silent), "wait"},
 		"share reached":             {canary().judge(1, pass).with(early), "ready"},

@@ -29,7 +29,6 @@ type Facts struct {
 	Roomy bool
 
 	Passes  bool // the source release passes clients to the target
-	Older   bool // a member runs Segue 0.6.0 or earlier
 	Waits   bool // the rollout waits between stages
 	Held    bool // an operator holds its stages, or has limited the first to chosen processes
 	NoBake  bool // the source release keeps no mirrors, so no shard moves ahead of its stage
@@ -39,7 +38,7 @@ type Facts struct {
 
 // Decide returns the ordering of a rollout without its request ID, and why it must not start, or "".
 func Decide(f *Facts) (o notes.Ordering, refusal string) {
-	o = notes.Ordering{Adds: f.Added != nil, Removes: f.Removed != nil, Older: f.Older}
+	o = notes.Ordering{Adds: f.Added != nil, Removes: f.Removed != nil}
 
 	called := contract.Gap{} // the handlers that are removed although they are in use
 
@@ -49,8 +48,8 @@ func Decide(f *Facts) (o notes.Ordering, refusal string) {
 		}
 	}
 
-	// Stages of their own for the clients need a wait between them, and nodes that know the ordering.
-	staged := f.Waits && !f.Older && 2*len(f.Stages) <= maxStages
+	// Stages of their own for the clients need a wait between them.
+	staged := f.Waits && 2*len(f.Stages) <= maxStages
 
 	// A release that is being rolled back may have run too briefly to show what it calls.
 	reverses := f.Returns && o.Removes
@@ -63,7 +62,7 @@ func Decide(f *Facts) (o notes.Ordering, refusal string) {
 	case o.Adds && len(called) == 0 && !reverses:
 		o.Order = &admin.Order{First: admin.ShardsFirst, Reason: "release " + f.To + " adds " + brief(f.Added)}
 		o.Stages = shardsFirst(f, staged)
-	case !o.Removes, (f.Held || f.Older) && len(f.Stages) > 1:
+	case !o.Removes, f.Held && len(f.Stages) > 1:
 	case f.Surge > 0 && (!staged || (!reverses && !slices.ContainsFunc(f.Called, f.Removed.Affects))): // spare the first new nodes
 	default:
 		o.Order = &admin.Order{First: admin.ClientsFirst, Reason: "release " + f.To + " removes " + brief(f.Removed)}

@@ -25,7 +25,6 @@ func TestDecide(t *testing.T) {
 	called := func(f *order.Facts) { f.Called = []string{"list.clear"} }
 	partial := func(f *order.Facts) { f.Surge, f.Stages = 33, []uint8{5, 33, 66, 100} }
 	returns := func(f *order.Facts) { f.Returns = true }
-	older := func(f *order.Facts) { f.Older = true }
 
 	const shardsFirst, clientsFirst = "[{5 0} {50 0} {100 5} {100 50} {100 100}]", "[{0 5} {0 50} {5 100} {50 100} {100 100}]"
 
@@ -33,24 +32,21 @@ func TestDecide(t *testing.T) {
 		facts []func(*order.Facts)
 		want  string
 	}{
-		"addition":                 {edits(adds), shardsFirst},
-		"removal":                  {edits(removes), clientsFirst},
-		"unused handler":           {edits(adds, removes), shardsFirst},
-		"field in use":             {edits(adds, dropsField, called), shardsFirst},
-		"handler in use":           {edits(adds, removes, called), "refused"},
-		"allowed release":          {edits(adds, removes, called, func(f *order.Facts) { f.Exempt = true }), clientsFirst},
-		"rollback of both":         {edits(adds, removes, returns), clientsFirst},
-		"partial rollback":         {edits(removes, returns, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},
-		"no passed clients":        {edits(adds, func(f *order.Facts) { f.Passes = false }), "[]"},
-		"no waits":                 {edits(adds, func(f *order.Facts) { f.Waits = false }), "[{5 0} {50 0} {100 100}]"},
-		"partial addition":         {edits(adds, partial), "[{5 0} {33 0} {66 5} {66 33} {100 66} {100 100}]"},
-		"roomy partial addition":   {edits(adds, partial, func(f *order.Facts) { f.Roomy = true }), "[{5 0} {33 5} {33 33} {66 33} {100 66} {100 100}]"},
-		"partial beside an older":  {edits(adds, partial, older), "[{5 0} {33 0} {66 0} {100 100}]"},
-		"held removal":             {edits(removes, func(f *order.Facts) { f.Held = true }), "[]"},
-		"partial removal":          {edits(removes, called, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},
-		"partial, unused removal":  {edits(removes, partial), "[]"},
-		"addition beside an older": {edits(adds, older), "[{5 0} {50 0} {100 100}]"},
-		"removal beside an older":  {edits(removes, older), "[]"},
+		"addition":                {edits(adds), shardsFirst},
+		"removal":                 {edits(removes), clientsFirst},
+		"unused handler":          {edits(adds, removes), shardsFirst},
+		"field in use":            {edits(adds, dropsField, called), shardsFirst},
+		"handler in use":          {edits(adds, removes, called), "refused"},
+		"allowed release":         {edits(adds, removes, called, func(f *order.Facts) { f.Exempt = true }), clientsFirst},
+		"rollback of both":        {edits(adds, removes, returns), clientsFirst},
+		"partial rollback":        {edits(removes, returns, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},
+		"no passed clients":       {edits(adds, func(f *order.Facts) { f.Passes = false }), "[]"},
+		"no waits":                {edits(adds, func(f *order.Facts) { f.Waits = false }), "[{5 0} {50 0} {100 100}]"},
+		"partial addition":        {edits(adds, partial), "[{5 0} {33 0} {66 5} {66 33} {100 66} {100 100}]"},
+		"roomy partial addition":  {edits(adds, partial, func(f *order.Facts) { f.Roomy = true }), "[{5 0} {33 5} {33 33} {66 33} {100 66} {100 100}]"},
+		"held removal":            {edits(removes, func(f *order.Facts) { f.Held = true }), "[]"},
+		"partial removal":         {edits(removes, called, partial), "[{0 5} {0 33} {0 66} {5 100} {33 100} {66 100} {100 100}]"},
+		"partial, unused removal": {edits(removes, partial), "[]"},
 	} {
 		f := &order.Facts{From: "1.0.0", To: "1.1.0", Stages: []uint8{5, 50, 100}, Passes: true, Waits: true}
 		for _, edit := range c.facts {

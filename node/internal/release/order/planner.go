@@ -2,13 +2,11 @@ package order
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -135,17 +133,16 @@ func (p *Planner) survey(ctx context.Context, f *Facts) {
 	p.Cluster.Table(func(t *ownership.Table) { members = slices.Collect(maps.Values(t.Members)) })
 	members = slices.DeleteFunc(members, func(m ownership.Member) bool { return m.Fenced })
 
-	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (*UseResponse, error) {
+	answers, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (*UseResponse, error) {
 		return OpUse.Ask(ctx, p.Peers, m.Node, &UseRequest{})
 	})
-	f.Older = errors.Is(err, segue.ErrUnsupported)
 
 	passes, takes := false, false
 
 	for i, a := range answers {
 		switch release := members[i].Release; {
-		case a == nil: // it runs an older Segue, or is restarting; the other release then decides
-			passes, takes = passes || release == f.From, takes || (release == f.To && f.Older)
+		case a == nil: // it is restarting; the other release then decides
+			passes = passes || release == f.From
 		case release == f.From:
 			passes, f.Called = passes || a.Passes, append(f.Called, a.Called...)
 		case release == f.To:

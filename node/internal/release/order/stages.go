@@ -28,13 +28,12 @@ func shardsFirst(f *Facts, staged bool) (list []notes.Stage) {
 
 // earlyClients returns the least percentage of the clients that follows a percentage of the shards. In a partial surge, old nodes stop
 // as the shards leave them. The remaining ones must get at most twice their load, and the routes should be tried before the first
-// one stops. The calls of early clients move shards ahead of their stage, which needs memory, mirrors and nodes that know the
-// ordering.
+// one stops. The calls of early clients move shards ahead of their stage, which needs memory and mirrors.
 func (f *Facts) earlyClients(shards int) int {
 	switch {
 	case shards == all:
 		return all
-	case f.Surge == 0, f.Older, f.NoBake && !f.Returns:
+	case f.Surge == 0, f.NoBake && !f.Returns:
 		return 0
 	case f.Roomy && shards >= f.Surge:
 		return max(f.Surge, 2*shards-all)

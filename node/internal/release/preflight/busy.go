@@ -91,8 +91,8 @@ func (x *rehearser) prepareIfIdle(ctx context.Context, addr segue.Address, runni
 	return rehearsed{}, false, context.Cause(ctx)
 }
 
-// postpone lists a process for a later request. It also counts the process as skipped, because the node that
-// coordinates the rehearsal may run an older version of Segue, which never sends that request.
+// postpone lists a process for a later request. It also counts the process as skipped, because the list is limited. The
+// coordinator subtracts the listed ones.
 func (x *rehearser) postpone(addr segue.Address) {
 	x.reportOf(addr).Skipped++
 

@@ -24,10 +24,10 @@ const (
 )
 
 // A clockReading holds both system clocks, in Unix nanoseconds: the target's after its replays, and this node's when their
-// outcomes arrived. The target's is 0 if it reports none.
+// outcomes arrived.
 type clockReading struct{ there, here int64 }
 
-// lead returns how far the target's clock is ahead at least. It returns 0 and false if that is unknown, or too much to wait for.
+// lead returns how far the target's clock is ahead at least. It returns 0 and false if that is too much to wait for.
 func (r clockReading) lead() (time.Duration, bool) {
 	if d := time.Duration(r.there - r.here); d.Abs() <= maxSkew {
 		return d, true

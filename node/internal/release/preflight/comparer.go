@@ -127,12 +127,10 @@ func (x *rehearser) newComparer() *comparer {
 		return nil
 	}
 
-	c := &comparer{sliceAnswers: x.answers, to: x.to, other: x.other, kinds: map[string]*comparedKind{}}
-	if x.other != nil {
-		c.changes = answers.InEffect(x.svc.Replays.Changes(), x.other.Changes)
+	return &comparer{
+		sliceAnswers: x.answers, to: x.to, other: x.other, kinds: map[string]*comparedKind{},
+		changes: answers.InEffect(x.svc.Replays.Changes(), x.other.Changes),
 	}
-
-	return c
 }
 
 // enter takes the sampled turns of the processes that follow a cursor in a shard.
@@ -210,11 +208,6 @@ func (c *comparer) adapt(t *comparedReplay) string {
 		return "it is too slow to replay every sampled turn"
 	case len(t.Message.Bytes) > maxCompareBytes:
 		return "the message is too large"
-	case c.other.Starts:
-	case t.of.record == nil:
-		return "the new release runs a version of Segue that cannot compare new processes"
-	default:
-		t.Timer = ""
 	}
 
 	t.sent = t.Message

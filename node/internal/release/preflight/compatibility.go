@@ -59,7 +59,8 @@ const peerTimeout = 3 * time.Second
 // WaiverRequest is the request of [OpWaiver]. It is part of the wire format.
 type WaiverRequest struct {
 	Release string `msgpack:"r"`
-	Allow   bool   `msgpack:"a"` // record an operator's override
+	// Kept for 0.7.0: it sets Allow after it has recorded an operator's override. The field is not read.
+	Allow bool `msgpack:"a"`
 }
 
 var _ readiness.Cluster = (*Compatibility)(nil)
@@ -125,7 +126,7 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 			ids = append(ids, m.Node)
 		}
 
-		return c.sample(ctx, ids, false)
+		return c.sample(ctx, ids)
 	}
 
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
@@ -171,12 +172,11 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 		return oneLine(problems), err
 	}
 
-	older := slices.DeleteFunc(members, c.returns)
-	if reason, err := c.stranded(ctx, older); err != nil || reason != "" {
+	if reason, err := c.stranded(ctx, slices.DeleteFunc(members, c.returns)); err != nil || reason != "" {
 		return reason, err
 	}
 
-	reason, err := c.sample(ctx, reachable, len(older) == len(reachable))
+	reason, err := c.sample(ctx, reachable)
 	// Without a conversion, a state can fail only by violating an invariant of its schema. That is too rare to
 	// keep the node unready when no sample could be taken, so err is ignored.
 	if !converts {
@@ -194,9 +194,8 @@ func oneLine(problems []error) string {
 	return strings.ReplaceAll(errors.Join(problems...).Error(), "\n", "; ")
 }
 
-// sample converts copies of some processes of the given owners, and returns a reason to refuse this release, or
-// "". If forward is set, meaning that this is no rollback, a timer without a handler is such a reason.
-func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forward bool) (string, error) {
+// sample converts copies of some processes of the given owners, and returns a reason to refuse this release, or "".
+func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
@@ -224,24 +223,12 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 		return "", errors.New(sample.Unfinished[0])
 	}
 
-	if reason := strandedInSample(&sample); reason != "" && forward {
-		return reason, nil
-	}
-
 	return readiness.JudgeSample(&sample, c.Preflight.holders()[owners[0]]), nil
 }
 
-// Waiver implements [readiness.Cluster].
+// Waiver implements [readiness.Cluster]. Members that do not answer are skipped: an unready node keeps asking, and a waiver from
+// one member is enough.
 func (c *Compatibility) Waiver(ctx context.Context) readiness.Waiver {
-	w := c.broadcast(ctx, &WaiverRequest{Release: c.Name.Release})
-	w.Consent = len(c.Preflight.Consent.Accepted()) > 0
-
-	return w
-}
-
-// broadcast sends q to every other member and combines their waivers. Members that do not answer, such as nodes of
-// Segue 0.1.0, are skipped: an unready node keeps asking, and a waiver from one member is enough.
-func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum readiness.Waiver) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
@@ -256,34 +243,25 @@ func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum re
 	})
 
 	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, id segue.NodeID) (*readiness.Waiver, error) {
-		return OpWaiver.Ask(ctx, c.Peers, id, q)
+		return OpWaiver.Ask(ctx, c.Peers, id, &WaiverRequest{Release: c.Name.Release})
 	})
 	if err != nil {
-		c.Log.DebugContext(ctx, "some members did not respond to a release check", "release", q.Release, "err", err)
+		c.Log.DebugContext(ctx, "some members did not respond to a release check", "release", c.Name.Release, "err", err)
 	}
 
-	for _, w := range answers {
-		if w != nil {
-			sum.Reader = sum.Reader || w.Reader
-		}
+	return readiness.Waiver{
+		Reader:  slices.ContainsFunc(answers, func(w *readiness.Waiver) bool { return w != nil && w.Reader }),
+		Consent: len(c.Preflight.Consent.Accepted()) > 0,
 	}
-
-	return sum
 }
 
 // OpWaiver is answered by [Compatibility.ServeWaiver].
 const OpWaiver = peer.Op[WaiverRequest, readiness.Waiver](peer.MethodWaiver)
 
-// ServeWaiver tells a peer whether its release is exempt from the check, and records an override.
-func (c *Compatibility) ServeWaiver(ctx context.Context, remote segue.NodeID, q *WaiverRequest) (*readiness.Waiver, error) {
-	if q.Allow { // the operator may have asked a node of Segue 0.6.0, which writes no record
-		if err := c.Approval.Allow(ctx, q.Release); err != nil {
-			return nil, err
-		}
-	}
-
+// ServeWaiver tells a peer whether its release is exempt from the check.
+func (c *Compatibility) ServeWaiver(_ context.Context, remote segue.NodeID, q *WaiverRequest) (*readiness.Waiver, error) {
 	// A peer that can read state parked here is exempt. A peer of this node's release would fail to read it too.
-	return &readiness.Waiver{Allowed: c.Approval.Allowed(q.Release), Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
+	return &readiness.Waiver{Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
 }
 
 // readsParked reports whether a peer knows the format of a process that is parked here.
@@ -304,7 +282,7 @@ func (c *Compatibility) readsParked(remote segue.NodeID) bool {
 	return false
 }
 
-// AllowRelease approves a release, and exempts it from the check. The broadcast is for nodes of Segue 0.6.0.
+// AllowRelease approves a release, and exempts it from the check.
 func (c *Compatibility) AllowRelease(ctx context.Context, release string) error {
 	_, nodes := c.Peers.SplitByRelease(release)
 	if len(nodes) == 0 {
@@ -316,7 +294,6 @@ func (c *Compatibility) AllowRelease(ctx context.Context, release string) error 
 	}
 
 	c.Log.WarnContext(ctx, "operator overrode the compatibility check", "release", release)
-	c.broadcast(ctx, &WaiverRequest{Release: release, Allow: true})
 
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 type DryRunRecord struct {
 	Process string    `msgpack:"p"`           // address
 	Record  []byte    `msgpack:"r"`           // a [handoff.Record]
-	Offer   *bulk.Ref `msgpack:"o,omitempty"` // where to fetch a large Record; never sent to Segue 0.1.0
+	Offer   *bulk.Ref `msgpack:"o,omitempty"` // where to fetch a large Record
 }
 
 // A DryRunResult is the outcome of converting one copy.

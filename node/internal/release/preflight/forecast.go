@@ -51,7 +51,7 @@ type targetLoad struct {
 }
 
 // predict measures the owners and returns the forecast of a rollout with its warnings. The forecast is nil if a
-// node does not answer, or runs a version of Segue without these measurements.
+// node does not answer.
 func (pf *Checker) predict(ctx context.Context, moves []ownership.Move, counts census) (*admin.Forecast, []string) {
 	byOwner, targets := map[segue.NodeID][]plannedMove{}, map[segue.NodeID]*targetLoad{}
 
@@ -71,7 +71,7 @@ func (pf *Checker) predict(ctx context.Context, moves []ownership.Move, counts c
 
 		return struct{}{}, err
 	})
-	if err != nil || slices.ContainsFunc(slices.Collect(maps.Values(targets)), func(t *targetLoad) bool { return t.cpus == 0 }) {
+	if err != nil {
 		return nil, nil
 	}
 

@@ -24,7 +24,7 @@ type (
 		Used uint64 `msgpack:"u"` // mostly state; without a limit, the live heap
 		Free uint64 `msgpack:"f"` // available memory; 1 for none, 0 if unknown
 		Own  bool   `msgpack:"o"` // Free is not shared with other nodes on the machine
-		CPUs int    `msgpack:"c"` // GOMAXPROCS; 0 from an older version of Segue
+		CPUs int    `msgpack:"c"` // GOMAXPROCS
 	}
 )
 

@@ -14,8 +14,8 @@ func (pf *Checker) planOptions(p *admin.Plan) {
 	former, next := pf.Catalogs.OptionsOf(p.From), pf.Catalogs.OptionsOf(p.To)
 
 	if former == nil || next == nil {
-		p.Warnings = append(p.Warnings, fmt.Sprintf(
-			"the options of kinds were not compared: release %s or %s runs Segue 0.6.0 or earlier, or has no running node", p.From, p.To))
+		p.Warnings = append(p.Warnings,
+			fmt.Sprintf("the options of kinds were not compared: release %s or %s has no running node", p.From, p.To))
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(former)) {

@@ -15,7 +15,6 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/job"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
-	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/statescan"
 )
 
@@ -60,11 +59,7 @@ func (pf *Checker) oversizedProcesses(ctx context.Context, release string) ([]ad
 		a, err := askSource(ctx, pf, owner.Node, func() (*MeasureResponse, error) {
 			return OpMeasure.Ask(ctx, pf.Peers, owner.Node, &MeasureRequest{To: to[i%len(to)].Node})
 		})
-
-		switch {
-		case errors.Is(err, segue.ErrUnsupported): // an older version of Segue
-			return &MeasureResponse{}, nil
-		case err != nil:
+		if err != nil {
 			return nil, fmt.Errorf("estimate process sizes: %w", err)
 		}
 
@@ -111,7 +106,7 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 
 	list := make([]suspect, len(found))
 	for i, e := range found {
-		list[i] = suspect{oversized{Process: e.Addr.String(), Bytes: uint64(e.Bytes)}, e.Long, e.Cyclic}
+		list[i] = suspect{oversized{Process: e.Addr.String(), Bytes: uint64(e.Bytes)}, e.Cyclic}
 	}
 
 	slices.SortFunc(list, func(a, b suspect) int { return cmp.Compare(b.Bytes, a.Bytes) })
@@ -132,7 +127,7 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 		kind, _, _ := strings.Cut(p.Process, "/")
 		guess := float64(p.Bytes)
 
-		if like, ok := tried[kind]; ok && !list[i].needsRehearsal(pf.Images.Peer(host.DryRunPeer(q.To)).Legacy()) {
+		if like, ok := tried[kind]; ok && !list[i].cyclic {
 			share := guess / like.guess
 			p.Bytes, p.Pause = uint64(share*float64(like.Bytes)), int64(share*float64(like.Pause))
 		} else if err := pf.measure(ctx, q.To, p); err != nil {
@@ -149,16 +144,12 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 	return a, nil
 }
 
-// A suspect is a process that may be oversized, or have an overlong collection or a cycle.
+// A suspect is a process that may be oversized, or have a cycle.
 type suspect struct {
 	oversized
 
-	long, cyclic bool
+	cyclic bool // so it must be rehearsed itself: it may fail to move although a larger one of its kind can
 }
-
-// needsRehearsal reports whether the process must be rehearsed itself, because it may fail to move although a larger
-// one of its kind can: it has a cycle, or a collection that is too long for a target on Segue 0.1.0.
-func (s *suspect) needsRehearsal(legacyTarget bool) bool { return s.cyclic || (s.long && legacyTarget) }
 
 // measure rehearses one process with a node, and sets its size and a conservative prediction of its pause.
 func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) error {
@@ -173,7 +164,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 	}
 	defer done()
 
-	if target := pf.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxRehearsedBytes && !target.Legacy()) {
+	if pf.Images.Peer(x.to).Restarts(addr.Kind) || p.Bytes > maxRehearsedBytes {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
 		c, err := statescan.Check(ctx, pf.Host, segue.ShardOf(addr, pf.Cluster.Shards()), addr)

@@ -127,7 +127,7 @@ func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member, 
 	}
 
 	problems := slices.Concat(refusals(old, next, restart), pf.storeRefusals(ctx, from, to),
-		pf.restartRefusals(slices.Concat(from, to), restartsBetween(old, next), restart))
+		restartRefusals(restartsBetween(old, next), restart))
 	if len(problems) > 0 {
 		return problems, nil
 	}

@@ -21,7 +21,7 @@ func (pf *Checker) ServeUnmeasured(context.Context, *struct{}) (*UnmeasuredRespo
 	return &UnmeasuredResponse{Processes: int(pf.unmeasured.Load())}, nil
 }
 
-// measureProgress describes the size scans of the owners. Older versions of Segue report no count.
+// measureProgress describes the size scans of the owners.
 func (pf *Checker) measureProgress(ctx context.Context, owners []ownership.Member) string {
 	const text = "measuring process sizes"
 

@@ -3,7 +3,6 @@ package preflight
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -207,7 +206,7 @@ func (pf *Checker) routes(moves []ownership.Move) map[route][]ownership.Move {
 }
 
 // askOwner has an owner rehearse part of a shard. It also asks for a comparison of handler behavior, if x.compare
-// is set and the owner's version of Segue supports it.
+// is set.
 func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *RehearseRequest) (*AnswersResponse, error) {
 	if x.compare != nil {
 		compare := *x.compare
@@ -216,10 +215,7 @@ func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *Rehears
 		compare.Rehearse, compare.Known = *q, x.tally.Counts()
 		x.mu.Unlock()
 
-		a, err := OpAnswers.Ask(ctx, x.svc.Peers, owner, &compare)
-		if !errors.Is(err, segue.ErrUnsupported) {
-			return a, err
-		}
+		return OpAnswers.Ask(ctx, x.svc.Peers, owner, &compare)
 	}
 
 	r, err := OpRehearse.Ask(ctx, x.svc.Peers, owner, q)
@@ -227,12 +223,7 @@ func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *Rehears
 		return nil, err
 	}
 
-	a := &AnswersResponse{Rehearsed: *r}
-	for _, k := range r.Kinds {
-		a.Tally.SkipKind(k.Kind, "the owner runs a version of Segue that cannot compare answers", k.Passed+k.Changed+k.Failed+k.Parked)
-	}
-
-	return a, nil
+	return &AnswersResponse{Rehearsed: *r}, nil
 }
 
 // add merges an owner's results into the report.

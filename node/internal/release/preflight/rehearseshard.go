@@ -3,7 +3,6 @@ package preflight
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
@@ -40,7 +38,7 @@ type (
 		// Busy lists the processes to rehearse, instead of Shard and After. It is sent only to an owner that has
 		// reported them in [RehearseResponse].Busy.
 		Busy []string `msgpack:"b,omitempty"`
-		// Further lists the shards to continue with while time remains. Segue 0.5.0 and earlier refuse it as a bad request.
+		// Further lists the shards to continue with while time remains.
 		Further []ownership.Move `msgpack:"m,omitempty"`
 	}
 	// RehearseResponse has the results of one time slice.
@@ -67,7 +65,7 @@ type rehearser struct {
 
 	opened  chan struct{} // closed once the fields below are set
 	refusal error
-	other   *ReplayResponse // the target's declared changes of behavior; nil if it compares none
+	other   *ReplayResponse // the target's declared changes of behavior; nil unless behavior is compared
 }
 
 // A rehearsed is a copy that is ready for its dry run.
@@ -130,10 +128,6 @@ func (x *rehearser) open(ctx context.Context) {
 	}
 
 	requests.Wait()
-
-	if errors.Is(comparing, segue.ErrUnsupported) {
-		comparing = nil
-	}
 
 	x.refusal = cmp.Or(comparing, here, there)
 }
@@ -317,8 +311,8 @@ func (x *rehearser) rehearsable(addr segue.Address, c *host.Inspection) bool {
 	switch {
 	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Images.Peer(x.to).Restarts(addr.Kind):
 		return false
-	case x.svc.Host.Holding(): // Segue 0.6.0 would take a packed record for changed
-		return len(c.Record.Piece) == 0 || x.svc.holders()[x.to.Node]
+	case x.svc.Host.Holding():
+		return true
 	}
 
 	return !c.Parked || !x.converts[addr.Kind] // this node would have to convert it but cannot read it; the target still might
@@ -326,12 +320,11 @@ func (x *rehearser) rehearsable(addr segue.Address, c *host.Inspection) bool {
 
 // needsConversion reports whether a copy would be converted before it leaves this node.
 func (x *rehearser) needsConversion(addr segue.Address, c *host.Inspection) bool {
-	to := x.svc.Images.Peer(x.to)
 	if k := x.svc.Kinds[addr.Kind]; x.svc.Host.Holding() {
-		return k != nil && schema.Version(c.Record.Schema) > to.Version(k.State)
+		return k != nil && schema.Version(c.Record.Schema) > x.svc.Images.Peer(x.to).Version(k.State)
 	}
 
-	return x.converts[addr.Kind] || (to.Legacy() && wire.MayHaveZones(c.Sealed.Bytes))
+	return x.converts[addr.Kind]
 }
 
 // convert converts a record to the other node's older version and back. This node does both, because only the
@@ -359,7 +352,7 @@ func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]DryRunResult,
 	q := DryRunRequest{Records: make([]DryRunRecord, len(batch))}
 	for i, c := range batch {
 		q.Records[i] = DryRunRecord{Process: c.process, Record: c.record}
-		if len(c.record) > bulk.ChunkSize && !x.svc.Images.Peer(x.to).Legacy() {
+		if len(c.record) > bulk.ChunkSize {
 			q.Records[i] = DryRunRecord{Process: c.process, Offer: x.svc.Offers.Add(x.svc.Cluster.ID(), c.record)}
 		}
 	}

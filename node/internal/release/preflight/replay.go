@@ -33,11 +33,10 @@ type (
 	ReplayResponse struct {
 		Outcomes []answers.Outcome `msgpack:"o"`
 		Changes  []answers.Change  `msgpack:"c"`
-		// Starts is true if the node accepts copies without a record, and the Timer and Loads fields of a replay.
-		// Segue 0.3.0 does not.
+		// Kept for 0.7.0: Starts is always true, or its owners would not compare new processes and timers.
 		Starts bool     `msgpack:"s,omitempty"`
 		Inits  []string `msgpack:"i,omitempty"` // the kinds that declare an Init
-		// Clock is the node's system clock after the last replay, in Unix nanoseconds. It is 0 up to Segue 0.5.0.
+		// Clock is the node's system clock after the last replay, in Unix nanoseconds.
 		Clock int64 `msgpack:"w,omitempty"`
 	}
 )
@@ -58,7 +57,7 @@ func (pf *Checker) ServeReplay(ctx context.Context, from segue.NodeID, q *Replay
 
 	a := &ReplayResponse{}
 	size := 0
-	to, shared := pf.Images.Peer(source), pf.Catalogs.SharedWith(from)
+	to := pf.Images.Peer(source)
 
 	for _, c := range q.Copies {
 		addr, badAddress := segue.ParseAddress(c.Process)
@@ -73,9 +72,6 @@ func (pf *Checker) ServeReplay(ctx context.Context, from segue.NodeID, q *Replay
 			if err != nil {
 				return nil, err
 			}
-
-			// An owner on Segue 0.6.0 or earlier would count the effects for handlers that it lacks.
-			c.Replays[i].Scope(addr, r, shared).Restrict(&o)
 
 			a.Outcomes = append(a.Outcomes, o)
 			a.Clock = pf.Time.Read().Wall

@@ -91,8 +91,6 @@ func (c *comparer) kind(name string) *comparedKind {
 // unfit returns why no handler of a kind can be compared, "" if some may be.
 func (c *comparer) unfit(name string) string {
 	switch {
-	case c.other == nil:
-		return "the new release runs a version of Segue that cannot compare answers"
 	case c.svc.Host.Holding():
 		return "the owner's release is not approved"
 	case c.svc.Host.AnswersWrongly(name):

@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
@@ -38,19 +37,11 @@ func restartsBetween(old, next []Edition) map[string]notes.Restart {
 }
 
 // restartRefusals returns why the consent to restart some kinds cannot be used.
-func (pf *Checker) restartRefusals(members []ownership.Member, restarts map[string]notes.Restart, accepted []string) (problems []error) {
+func restartRefusals(restarts map[string]notes.Restart, accepted []string) (problems []error) {
 	for _, kind := range accepted {
 		if _, ok := restarts[kind]; !ok {
 			problems = append(problems,
 				fmt.Errorf("--accept-restart names %.64q, but the rollout crosses no Restart step of such a kind; remove it", kind))
-		}
-	}
-
-	for _, m := range members {
-		if len(restarts) > 0 && m.Node != pf.Cluster.ID() && !pf.Images.SupportsMajors(m.Node) {
-			problems = append(problems, fmt.Errorf("%s runs a version of Segue before 0.4.0, "+
-				"which cannot restart %s in a rollout; upgrade Segue in a release of its own first",
-				m.Name, strings.Join(slices.Sorted(maps.Keys(restarts)), ", ")))
 		}
 	}
 

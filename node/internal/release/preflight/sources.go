@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -20,7 +19,7 @@ func askSource[A any](ctx context.Context, pf *Checker, node segue.NodeID, ask f
 		a, err := ask()
 
 		switch {
-		case err == nil, peer.Permanent(err), errors.Is(err, segue.ErrUnsupported):
+		case err == nil, peer.Permanent(err):
 			return a, err
 		case pf.gone(node):
 			return new(A), nil

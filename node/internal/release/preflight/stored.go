@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -147,12 +146,7 @@ func (pf *Checker) storedRefusals(ctx context.Context, owners []ownership.Member
 	defer end()
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StoredResponse, error) {
-		a, err := OpStored.Ask(ctx, pf.Peers, m.Node, q)
-		if errors.Is(err, segue.ErrUnsupported) { // Segue 0.1.0 stores nothing
-			return &StoredResponse{}, nil
-		}
-
-		return a, err
+		return OpStored.Ask(ctx, pf.Peers, m.Node, q)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("failed to search the store for old schema versions; a retry continues the search: %w", err)

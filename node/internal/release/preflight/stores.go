@@ -66,7 +66,7 @@ func (pf *Checker) storeFaults(ctx context.Context, members []ownership.Member) 
 			return a.Unusable, nil
 		}
 
-		return unusable(new(profiles[m.Node])), nil // Segue 0.5.0 and earlier lack the method
+		return unusable(new(profiles[m.Node])), nil // its last report stands
 	})
 
 	return faults

@@ -2,22 +2,17 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
-
-// strandedAdvice ends the refusal of a release that has no handler for pending timers or messages.
-const strandedAdvice = "keep the handler until none is left, or declare its old name with node.RenamedFrom"
 
 // The bodies of [OpStranded]. They are part of the wire format.
 type (
@@ -108,12 +103,7 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 	q.Kinds = slices.DeleteFunc(q.Kinds, func(kind string) bool { return slices.Contains(restarted, kind) })
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StrandedResponse, error) {
-		a, err := OpStranded.Ask(ctx, c.Peers, m.Node, q)
-		if errors.Is(err, segue.ErrUnsupported) { // an older version of Segue; strandedInSample covers it
-			return &StrandedResponse{}, nil
-		}
-
-		return a, err
+		return OpStranded.Ask(ctx, c.Peers, m.Node, q)
 	})
 
 	sum := map[string]Stranded{}
@@ -135,20 +125,8 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 
 	name := slices.Min(slices.Collect(maps.Keys(sum)))
 
-	return fmt.Sprintf("timers or sent messages wait for %s, which it does not define (%d, such as in %s); %s",
-		name, sum[name].Count, sum[name].Example, strandedAdvice), nil
-}
-
-// strandedInSample replaces [Compatibility.stranded] for owners on Segue 0.2.0, which cannot be asked. It looks
-// for a timer without a handler among the failures of a rehearsed sample.
-func strandedInSample(sample *admin.Rehearsal) string {
-	for _, f := range sample.Failures {
-		if f.Class == string(segue.ErrUnknownMessage.Code()) {
-			return fmt.Sprintf("%s: %s; %s", f.Process, f.Reason, strandedAdvice)
-		}
-	}
-
-	return ""
+	return fmt.Sprintf("timers or sent messages wait for %s, which it does not define (%d, such as in %s); keep the handler "+
+		"until none is left, or declare its old name with node.RenamedFrom", name, sum[name].Count, sum[name].Example), nil
 }
 
 // returns reports whether moving from an owner's release to this one is a rollback. Pending work of the newer release must not

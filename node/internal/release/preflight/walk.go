@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,7 +82,6 @@ type itinerary struct {
 	// The most moves in one request. It is 1 after a failure, so that the next error concerns a known shard, and doubles
 	// with each success.
 	span   int
-	single bool                 // the owner's version of Segue takes one move in a request
 	failed map[segue.NodeID]int // shards in a row, by target
 }
 
@@ -99,10 +97,7 @@ func (it *itinerary) advance(a *RehearseResponse) {
 	}
 
 	it.moves, it.after = it.moves[done:], a.After
-
-	if !it.single {
-		it.span = min(2*it.span, len(it.moves))
-	}
+	it.span = min(2*it.span, len(it.moves))
 }
 
 // follow rehearses the moves of one owner.
@@ -117,7 +112,7 @@ func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
 		case err == nil:
 			it.advance(a)
 		case it.span > 1:
-			it.span, it.single = 1, errors.Is(err, segue.ErrBadRequest)
+			it.span = 1
 		case peer.Permanent(err) || !x.backOff(ctx):
 			x.skip(ctx, it, err)
 
