@@ -19,7 +19,7 @@ UNOPTIMIZED := -N -l -dwarf=false
 # Simulations that the race detector is spared: others run the same code.
 LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The tests behind the tag "programs".
-PROGRAMS := ^Test(Demo|BenchMembership|BenchIsCutOff|StateOfAService|FreezeWritesSteps|FreezeMarksNewFields|FreezeRefusesInvalidKinds|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|ComposeKeepsAChosenDurability|Script\w+)$$
+PROGRAMS := ^Test(Demo|BenchCalls|BenchIsCutOff|StateOfAService|FreezeWritesSteps|FreezeMarksNewFields|FreezeRefusesInvalidKinds|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|ComposeKeepsAChosenDurability|Script\w+)$$
 # The packages with tests behind the tag "scenarios".
 SCENARIOS := ./test/... ./node ./node/internal/core/memlimit ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
 # The tests of "make explore", "make powerloss" and "make endurance".
@@ -207,7 +207,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/rollout ./test/scenario/storage ./cmd/segue/internal/bench
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/rollout ./test/scenario/storage
 
 .PHONY: surroundings
 surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
@@ -240,14 +240,6 @@ fuzz: ## run every fuzz target for FUZZ
 
 bench: ## run the benchmarks, with output for benchstat
 	$(GO) test -tags scenarios -run '^$$' -bench . -benchmem -count 10 $(PKG)
-
-.PHONY: bench-deploy
-bench-deploy: ## compare whole deploys of PROCESSES carts with those of Segue 0.6.0, RUNS times; needs a quiet machine
-	rm -rf dist/baseline && mkdir -p dist/baseline && git archive c5ac86af | tar -x -C dist/baseline
-	cp cmd/segue/internal/bench/cart.go cmd/segue/internal/bench/workload.go dist/baseline/cmd/segue/bench # both versions run the same service
-	$(GO) -C dist/baseline build -o ../segue-baseline ./cmd/segue && rm -rf dist/baseline
-	$(GO) run ./cmd/segue bench deploy --baseline dist/segue-baseline --processes $(or $(PROCESSES),200000) --runs $(or $(RUNS),5) \
-	  --json dist/deploy.json
 
 docs: ## regenerate the reference pages from the code
 	$(GO) test -tags programs -count=1 -run Reference ./test/process/docs -update

@@ -86,7 +86,7 @@ func (b *bench) awaitBackup(ctx context.Context, s *site) (admin.Rollout, error)
 	began := time.Now()
 
 	ro, err := s.admin.StartRollout(ctx, ask)
-	for errors.Is(err, segue.ErrRetry) && time.Since(began) < s.timeout && clock.Pause(ctx, watchEvery) {
+	for errors.Is(err, segue.ErrRetry) && time.Since(began) < moveTimeout && clock.Pause(ctx, watchEvery) {
 		ro, err = s.admin.StartRollout(ctx, ask)
 	}
 

@@ -20,12 +20,8 @@ type bench struct {
 	Config
 
 	report Report
-	// The cost of sending all small states over TLS without Segue, in this run; see [bench.floors].
-	floorSmallCost spent
-	// The cost of sending all large states in the same way.
-	floorLargeCost spent
-	dir            string // temporary directory, removed at the end
-	cookie         string // path of the cookie file
+	dir    string // temporary directory, removed at the end
+	cookie string // path of the cookie file
 }
 
 // Run executes the benchmark that cfg describes. If ctx ends before all runs are complete, the error is its cause.
@@ -79,7 +75,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 
 	slices.SortStableFunc(b.report.Figures, func(x, y Figure) int { return x.rank() - y.rank() })
 
-	b.report.Goals, b.report.Moves = b.report.judge(), b.report.moves()
+	b.report.Moves = b.report.moves()
 
 	return b.report, err
 }
@@ -97,25 +93,21 @@ func (b *bench) run(ctx context.Context) error {
 		return b.calls(ctx)
 	case Handoff:
 		return b.handoff(ctx)
-	case Membership:
-		return b.membership(ctx)
 	case Idle:
-		return b.idle(ctx)
+		return b.inCluster(ctx, b.idleProcesses)
 	case Durable:
 		return b.durable(ctx)
 	case Mirror:
 		return b.mirror(ctx)
 	case Deploy:
 		return b.wholeDeploys(ctx)
-	case Capacity:
-		return b.durableCapacity(ctx)
 	}
 
 	return nil
 }
 
-// watched calls f, and reports two sources of noise during the call: the machine's scheduling delays, and the
-// memory pages that the kernel relocated. Sampling the delays takes some CPU time in this program.
+// watched calls f, and reports the machine's scheduling delays during the call. Sampling them takes some CPU time
+// in this program.
 func (b *bench) watched(ctx context.Context, name string, f func(context.Context) error) error {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
@@ -125,8 +117,6 @@ func (b *bench) watched(ctx context.Context, name string, f func(context.Context
 		late histogram.Histogram
 	)
 
-	before, _ := migratedBytes()
-
 	wg.Go(func() { late = gauge.Hiccups(watching) })
 
 	err := f(ctx)
@@ -134,11 +124,6 @@ func (b *bench) watched(ctx context.Context, name string, f func(context.Context
 	stop()
 	wg.Wait()
 	b.report.times("machine.hiccup."+name, milliseconds, &late, "delays of a 1 ms timer in this program during the run")
-
-	if now, told := migratedBytes(); told {
-		b.report.add("machine.relocated."+name, mebibytesOf, float64(now-before)/mebibyte, 1, "samples of the kernel's page "+
-			"migration counter during the run")
-	}
 
 	return err
 }

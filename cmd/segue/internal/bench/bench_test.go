@@ -1,11 +1,10 @@
-//go:build (programs || postgres) && !race
+//go:build programs && !race
 
 package bench_test
 
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +19,7 @@ import (
 // directory, because nodes leave their liveness files there.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 2 && os.Args[1] == "bench" {
-		part := map[string]func(context.Context, []string, io.Writer) error{"node": bench.RunNode, "floor": bench.RunFloor}[os.Args[2]]
-		if err := part(context.Background(), os.Args[3:], os.Stdout); err != nil {
+		if err := bench.RunNode(context.Background(), os.Args[3:], os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -50,12 +48,8 @@ func small(v bench.Verb) bench.Config {
 	c.Runs = 1
 	c.Duration = bench.MinDuration
 	c.Processes = 300
-	c.Nodes = 1
-	c.Large = 1
-	c.Kills = 1
 	c.Shards = 8
-	c.Program, c.Baseline = os.Args[0], os.Args[0]
-	c.Load = 1
+	c.Program = os.Args[0]
 	c.Peers = nil
 
 	return c
@@ -77,19 +71,18 @@ func TestRun(t *testing.T) {
 		verb bench.Verb
 		want []string
 	}{
-		{bench.Calls, append(quantiles("calls.local.open.time", "calls.remote.open.time", "calls.remote.open.sender_late"),
+		{bench.Calls, []string{
 			"calls.map.get.p50", "calls.nonblocking.rate", "calls.nonblocking.rate.to_local",
-			"calls.local.rate", "calls.remote.rate", "calls.local.cpu", "calls.remote.allocations", "calls.remote.open.served")},
-		{bench.Handoff, append(quantiles("handoff.peace.pause", "handoff.load.pause", "handoff.load.before.time", "handoff.load.during.time"),
-			"handoff.peace.wall", "handoff.peace.cpu", "handoff.peace.throughput", "handoff.peace.wall.to_floor",
-			"handoff.peace.cpu.to_floor", "machine.floor.wall", "handoff.load.wall", "handoff.load.during.served",
-			"handoff.gap.max", "handoff.huge.gap.max", "handoff.bake.p99.to_before", "handoff.large.wall.to_tls",
-			"handoff.target_killed.served.p50", "handoff.transformed.wall", "handoff.transformed.with_first_calls",
-			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls", "handoff.transformed.wall.to_baseline",
-			"handoff.transformed.paced.client.p99.to_before", "handoff.transformed.paced.sigterm.wall")},
+			"calls.local.rate", "calls.remote.rate", "calls.local.cpu", "calls.remote.allocations",
+		}},
+		{bench.Handoff, append(quantiles("handoff.peace.pause"),
+			"handoff.peace.wall", "handoff.peace.cpu", "handoff.peace.throughput", "handoff.transformed.wall",
+			"handoff.transformed.with_first_calls", "handoff.transformed.pause.p50", "handoff.peace.with_first_calls",
+			"handoff.transformed.wall.to_baseline", "handoff.transformed.paced.client.p99.to_before", "handoff.transformed.paced.sigterm.wall")},
+		{bench.Durable, []string{"durable.off.rate", "durable.async.rate.to_off", "durable.sync.rate", "durable.sync.single.p50"}},
 		{bench.Deploy, append(quantiles("deploy.rollout.client", "deploy.sigterm.client"),
 			"deploy.rollout.wall", "deploy.rollout.checks.wall", "deploy.rollout.move.wall", "deploy.rollout.stop.wall",
-			"deploy.rollout.cpu", "deploy.rollout.memory", "deploy.sigterm.stop.wall", "deploy.rollout.wall.to_baseline")},
+			"deploy.rollout.cpu", "deploy.rollout.memory", "deploy.sigterm.stop.wall")},
 		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many", "mirror.async.single", "mirror.async.many"),
 			"mirror.writes.rate", "mirror.async.rate")},
 	} {
@@ -105,7 +98,7 @@ func TestRunIdle(t *testing.T) {
 	cfg := small(bench.Idle)
 	cfg.Processes, cfg.Rest = 5000, time.Millisecond
 
-	wantFigures(t, cfg, []string{"idle.process.state", "idle.process.heap", "idle.process.at_rest.over_state", "idle.node.cpu"})
+	wantFigures(t, cfg, []string{"idle.process.state", "idle.process.heap", "idle.process.at_rest.over_state"})
 }
 
 // wantFigures runs a benchmark, and requires the named figures and those of the machine.
@@ -113,8 +106,7 @@ func wantFigures(t *testing.T, cfg bench.Config, names []string) {
 	t.Helper()
 
 	r := run(t, cfg)
-	machine := append(quantiles("machine.tcp.round_trip", "machine.tls.round_trip", "machine.fsync", "machine.hiccup.calibration"),
-		"machine.tcp.throughput", "machine.tls.throughput", "machine.msgpack.encode", "codec.decode")
+	machine := []string{"machine.msgpack.encode", "codec.decode"}
 
 	for _, name := range slices.Concat(names, machine) {
 		if f := r.Figure(name); f == nil || f.Least() <= 0 {
@@ -125,33 +117,44 @@ func wantFigures(t *testing.T, cfg bench.Config, names []string) {
 	check(t, &r)
 }
 
-// Only the selected parts run, and each timed move leaves a profile of both nodes.
+// Each part that runs on request gives its figures and no others, and a timed move leaves a profile of both nodes.
 func TestOnlyWithProfiles(t *testing.T) {
 	t.Parallel()
 
-	cfg := small(bench.Handoff)
-	cfg.Only = []bench.Part{bench.PartScale}
-	cfg.Scale = 100
-	cfg.Profile = filepath.Join(t.TempDir(), "new directory")
-	r := run(t, cfg)
+	for _, c := range []struct {
+		part           bench.Part
+		prefix, moving string
+		want           []string
+	}{
+		{bench.PartDurable, "handoff.durable.", "", []string{"pause.p50", "sigterm.client.p99"}},
+		{bench.PartMirrors, "handoff.mirrors.", "", []string{"pause.p50", "sigterm.client.p99"}},
+		{bench.PartWrites, "handoff.write.", "bake.small.cpu.", []string{"bake.large.cpu.to_small", "mirror.large.cpu.to_small"}},
+		{bench.PartBackup, "handoff.backup.", "", []string{"size", "wall.to_move", "client.p99.to_move"}},
+	} {
+		cfg := small(bench.Handoff)
+		cfg.Only = []bench.Part{c.part}
+		cfg.Profile = filepath.Join(t.TempDir(), "new directory")
+		r := run(t, cfg)
 
-	for _, f := range r.Figures {
-		if strings.HasPrefix(f.Name, "handoff.") && !strings.HasPrefix(f.Name, "handoff.scale.") {
-			t.Errorf("%s was measured but not selected", f.Name)
+		for _, f := range r.Figures {
+			if strings.HasPrefix(f.Name, "handoff.") && !strings.HasPrefix(f.Name, c.prefix) {
+				t.Errorf("%s was measured but not selected", f.Name)
+			}
 		}
-	}
 
-	all := r.Figure("handoff.scale.all.wall")
-	tenth := r.Figure("handoff.scale.tenth.wall")
-	got := r.Figure("handoff.scale.wall.to_tenth")
-	if all == nil || tenth == nil || got == nil || all.Sample != 100 || tenth.Sample != 10 || got.Median != all.Median/tenth.Median {
-		t.Errorf("ratio %+v, want that of %+v and %+v", got, all, tenth)
-	}
-
-	for _, role := range []string{"source", "target"} {
-		if info, err := os.Stat(filepath.Join(cfg.Profile, "handoff.scale.all."+role+".1.pprof")); err != nil || info.Size() == 0 {
-			t.Errorf("the profile of the %s is missing or empty: %v", role, err)
+		for _, name := range c.want {
+			if f := r.Figure(c.prefix + name); f == nil || f.Least() <= 0 {
+				t.Errorf("%s is %+v, want more than 0", c.prefix+name, f)
+			}
 		}
+
+		for _, role := range []string{"source", "target"} {
+			if info, err := os.Stat(filepath.Join(cfg.Profile, c.prefix+c.moving+role+".1.pprof")); err != nil || info.Size() == 0 {
+				t.Errorf("%s: the profile of the %s is missing or empty: %v", c.part, role, err)
+			}
+		}
+
+		check(t, &r)
 	}
 }
 
@@ -199,7 +202,7 @@ func check(t *testing.T, r *bench.Report) {
 		}
 	}
 
-	if pause := r.Figure("handoff.load.pause.p50"); pause != nil && pause.Sample < 300 {
+	if pause := r.Figure("handoff.peace.pause.p50"); pause != nil && pause.Sample < 300 {
 		t.Errorf("pauses of %d processes, want all 300", pause.Sample)
 	}
 

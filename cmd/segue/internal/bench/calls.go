@@ -37,7 +37,7 @@ func (b *bench) localCalls(ctx context.Context, c *nodes) error {
 			return err
 		}
 
-		if err := b.path(ctx, "calls."+p.name, callerOf(p.kind, calledProcesses, owner), b.Local, nil); err != nil {
+		if err := b.capacity(ctx, "calls."+p.name, callerOf(p.kind, calledProcesses, owner), b.Local, nil); err != nil {
 			return fmt.Errorf("%s calls: %w", p.name, err)
 		}
 	}
@@ -55,7 +55,7 @@ func (b *bench) remoteCalls(ctx context.Context, s *site) error {
 		return err
 	}
 
-	if err := b.path(ctx, "calls.remote", s.caller(calledProcesses), b.Remote, s.sources); err != nil {
+	if err := b.capacity(ctx, "calls.remote", callerOf(kind, calledProcesses, s.guests.all[0]), b.Remote, s.sources); err != nil {
 		return fmt.Errorf("remote calls: %w", err)
 	}
 
@@ -122,24 +122,8 @@ func (b *bench) reads(ctx context.Context, name string, read func(ctx context.Co
 	return nil
 }
 
-// path measures the maximum rate of c's calls, and then their latency at [Config.Load] percent of that rate.
-func (b *bench) path(ctx context.Context, name string, c *caller, callers int, owners []*process) error {
-	rate, err := b.capacity(ctx, name, c, callers, owners)
-	if err != nil {
-		return err
-	}
-
-	h, err := c.openFor(ctx, rate, b.Duration)
-	if err == nil {
-		h.add(&b.report, name+".open", rate)
-	}
-
-	return err
-}
-
-// capacity measures the maximum throughput, with callers that each wait for a reply before the next call. It
-// returns [Config.Load] percent of that throughput, in calls per second.
-func (b *bench) capacity(ctx context.Context, name string, c *caller, callers int, owners []*process) (rate int, err error) {
+// capacity measures the maximum throughput, with callers that each wait for a reply before the next call.
+func (b *bench) capacity(ctx context.Context, name string, c *caller, callers int, owners []*process) error {
 	var (
 		calls  uint64
 		remote spent
@@ -155,7 +139,7 @@ func (b *bench) capacity(ctx context.Context, name string, c *caller, callers in
 		return err
 	})
 	if err != nil {
-		return 0, err
+		return err
 	}
 
 	s.cpu += remote.cpu
@@ -165,5 +149,5 @@ func (b *bench) capacity(ctx context.Context, name string, c *caller, callers in
 	b.report.add(name+".cpu", microseconds, float64(s.cpu)/float64(time.Microsecond)/n, calls, of+", all nodes and callers")
 	b.report.add(name+".allocations", number, float64(s.mallocs)/n, calls, of+", in the callers' process")
 
-	return max(int(n/s.wall.Seconds())*b.Load/100, 1), nil
+	return nil
 }

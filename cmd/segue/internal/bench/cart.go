@@ -145,17 +145,14 @@ func cartKind(release string, w workload, options []node.KindOption) node.Kind {
 		}
 
 		return cartHandlers(schema.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)), options,
-			summary, func(c *cartV2) *int64 { return &c.Sum }, func(*node.Turn, *cartV2, fill) error {
+			summary, func(c *cartV2) *int64 { return &c.Sum }, func(*cartV2, fill) error {
 				return fmt.Errorf("release %s cannot fill a cart: fill it before the rollout", release)
 			})
 	}
 
 	return cartHandlers(schema.MustDefine[cartV1](carts, 1), options,
-		(*cartV1).receipt, func(c *cartV1) *int64 { return &c.Sum }, func(t *node.Turn, c *cartV1, m fill) error {
+		(*cartV1).receipt, func(c *cartV1) *int64 { return &c.Sum }, func(c *cartV1, m fill) error {
 			*c = newCart(m.Number, int(m.Size))
-			if w == timerCarts {
-				return t.After("reminder", distant, add{})
-			}
 
 			return nil
 		})
@@ -164,10 +161,10 @@ func cartKind(release string, w workload, options []node.KindOption) node.Kind {
 // cartHandlers gives both versions the same messages.
 func cartHandlers[S any](
 	state *schema.Kind[S], options []node.KindOption, summary func(*S) receipt,
-	sum func(*S) *int64, create func(*node.Turn, *S, fill) error,
+	sum func(*S) *int64, create func(*S, fill) error,
 ) node.Kind {
 	return node.NewKind(state, append(options,
-		node.On("fill", func(t *node.Turn, c *S, m fill) (struct{}, error) { return struct{}{}, create(t, c, m) }),
+		node.On("fill", func(_ *node.Turn, c *S, m fill) (struct{}, error) { return struct{}{}, create(c, m) }),
 		node.On("add", func(_ *node.Turn, c *S, m add) (total, error) {
 			*sum(c) += m.By
 

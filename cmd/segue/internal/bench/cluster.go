@@ -11,7 +11,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/store/pgstore"
 )
 
 // The releases of the nodes.
@@ -34,7 +33,6 @@ const (
 type nodes struct {
 	cookie   string
 	workload workload
-	store    *pgstore.Store          // shared with the nodes in child processes, or nil
 	seed     string                  // address of an external node to join, or ""
 	failed   context.CancelCauseFunc // called when a node exits unexpectedly
 	wg       sync.WaitGroup
@@ -67,22 +65,15 @@ func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *no
 }
 
 // start starts a node that forms a cluster of expect nodes, or joins the existing cluster if expect is 0. It waits
-// until the node serves, unless expect is more than 1.
+// until the node serves.
 func (c *nodes) start(ctx context.Context, release string, expect int) (*member, error) {
 	cfg := node.Config{
 		App: "bench", Release: release, Name: fmt.Sprintf("n%d", len(c.all)), Bind: anyPort, Data: anyPort, Admin: anyPort,
 		Expect: expect, CookieFile: c.cookie, Kinds: c.workload.kinds(release), PackIdle: true,
 	}
 
-	if c.store != nil {
-		cfg.Store, cfg.Durability = c.store, node.DurabilitySync
-	}
-
-	switch {
-	case c.seed != "":
+	if c.seed != "" {
 		cfg.Join = []string{c.seed}
-	case len(c.all) > 0:
-		cfg.Join = []string{c.all[0].Addr()}
 	}
 
 	n, err := node.New(cfg)
@@ -101,10 +92,6 @@ func (c *nodes) start(ctx context.Context, release string, expect int) (*member,
 			c.failed(errors.Join(fmt.Errorf("node %s exited unexpectedly", n.Name()), err))
 		}
 	})
-
-	if expect > 1 {
-		return m, nil
-	}
 
 	return m, m.ready(ctx)
 }

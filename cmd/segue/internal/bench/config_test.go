@@ -12,23 +12,17 @@ func TestValidate(t *testing.T) {
 	t.Parallel()
 
 	for name, change := range map[string]func(c *bench.Config){
-		"runs":       func(c *bench.Config) { c.Runs = 0 },
-		"duration":   func(c *bench.Config) { c.Duration = time.Millisecond },
-		"processes":  func(c *bench.Config) { c.Processes = -1 },
-		"size":       func(c *bench.Config) { c.Size = bench.MaxSize + 1 },
-		"in total":   func(c *bench.Config) { c.Processes, c.Size = bench.MaxProcesses, bench.MaxSize },
-		"load":       func(c *bench.Config) { c.Load = 100 },
-		"local":      func(c *bench.Config) { c.Local = 0 },
-		"remote":     func(c *bench.Config) { c.Remote = bench.MaxCallers + 1 },
-		"idle time":  func(c *bench.Config) { c.Rest = -1 },
-		"peer":       func(c *bench.Config) { c.Peers = []bench.Peer{"valkey"} },
-		"part":       func(c *bench.Config) { c.Only = []bench.Part{"small"} },
-		"scale":      func(c *bench.Config) { c.Only, c.Scale = []bench.Part{bench.PartScale}, 9 },
-		"--peers":    func(c *bench.Config) { c.Only = []bench.Part{bench.PartUpgrade} },
-		"--postgres": func(c *bench.Config) { c.Only = []bench.Part{bench.PartPostgres} },
-		"nodes":      func(c *bench.Config) { c.Nodes = 2 },
-		"leader":     func(c *bench.Config) { c.Verb, c.Nodes = bench.Membership, 1 },
-		"unknown":    func(c *bench.Config) { c.Verb = "nothing" },
+		"runs":      func(c *bench.Config) { c.Runs = 0 },
+		"duration":  func(c *bench.Config) { c.Duration = time.Millisecond },
+		"processes": func(c *bench.Config) { c.Processes = -1 },
+		"size":      func(c *bench.Config) { c.Size = bench.MaxSize + 1 },
+		"in total":  func(c *bench.Config) { c.Processes, c.Size = bench.MaxProcesses, bench.MaxSize },
+		"local":     func(c *bench.Config) { c.Local = 0 },
+		"remote":    func(c *bench.Config) { c.Remote = bench.MaxCallers + 1 },
+		"idle time": func(c *bench.Config) { c.Rest = -1 },
+		"peer":      func(c *bench.Config) { c.Peers = []bench.Peer{"valkey"} },
+		"part":      func(c *bench.Config) { c.Only = []bench.Part{"small"} },
+		"unknown":   func(c *bench.Config) { c.Verb = "nothing" },
 	} {
 		c := bench.Default(bench.Calls)
 		change(&c)
@@ -38,7 +32,7 @@ func TestValidate(t *testing.T) {
 		}
 	}
 
-	for _, v := range []bench.Verb{bench.Calls, bench.Handoff, bench.Membership, bench.Idle} {
+	for _, v := range []bench.Verb{bench.Calls, bench.Handoff, bench.Idle} {
 		if err := bench.Default(v).Validate(); err != nil {
 			t.Errorf("the defaults of %s are refused: %v", v, err)
 		}

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -29,8 +28,7 @@ type deployment struct {
 	name    string // prefix of its figures
 	what    string // label in the table of moves
 	trigger trigger
-	idle    bool    // no client writes meanwhile
-	goal    float64 // target for the time, as a multiple of the time of baselineMove; 0 for none
+	idle    bool // no client writes meanwhile
 }
 
 // Prefixes of the figure names of three moves without pacing: the baseline, which has no client traffic, and the
@@ -49,18 +47,9 @@ func deployments() []deployment {
 	}
 
 	for _, d := range []deployment{
-		{setup: plain, part: PartTransformedPause, name: convertedMove + ".paced", what: "Plain", goal: 2},
-		{workload: timerCarts, part: PartTimers, name: "handoff.timers", what: "With a timer", goal: 2.5},
-		{workload: mapCarts, part: PartMaps, name: "handoff.maps", what: "Map with TTL", goal: 2.5},
-		{store: embeddedStore, part: PartDurable, name: "handoff.durable", what: "Sync, embedded", goal: 4},
-		{store: postgresStore, part: PartPostgres, name: "handoff.postgres", what: "Sync, PostgreSQL", goal: 4},
-		{
-			workload: mirroredCarts, nodes: 3,
-			part: PartMirrors,
-			name: "handoff.mirrors",
-			what: "Mirrored, 3 nodes to 3",
-			goal: 4,
-		},
+		{setup: plain, part: PartTransformedPause, name: convertedMove + ".paced", what: "Plain"},
+		{store: embeddedStore, part: PartDurable, name: "handoff.durable", what: "Sync, embedded"},
+		{workload: mirroredCarts, nodes: 3, part: PartMirrors, name: "handoff.mirrors", what: "Mirrored, 3 nodes to 3"},
 	} {
 		d.next = convertingRelease
 		stop := d
@@ -73,7 +62,6 @@ func deployments() []deployment {
 
 	return append(list,
 		deployment{setup: plain, part: PartTransformed, name: convertedMove, what: "Plain: unpaced", trigger: byUnpacedRollout},
-		deployment{setup: unchanged, part: PartUnchangedPause, name: unchangedMove + ".paced", what: "No conversion: rollout"},
 		deployment{setup: unchanged, part: PartUnchanged, name: unchangedMove, what: "No conversion: unpaced", trigger: byUnpacedRollout},
 	)
 }
@@ -89,25 +77,11 @@ func (b *bench) deploy(ctx context.Context, d *deployment) error {
 	return b.onSite(ctx, d.setup, func(ctx context.Context, s *site) error {
 		client := s.guests.shopper(b.Processes, b.Size)
 
-		empty, _, err := s.resourceUsage(ctx)
-		if err != nil {
-			return err
-		}
-
 		if err := s.fill(ctx, client); err != nil {
 			return err
 		}
 
-		move := func() error {
-			return b.watched(ctx, d.name[len("handoff."):], func(ctx context.Context) error { return b.timeMove(ctx, s, d, client) })
-		}
-
-		if d.name == unchangedMove {
-			err = b.measureMoveMemory(ctx, s, empty, move)
-		} else {
-			err = move()
-		}
-
+		err := b.watched(ctx, d.name[len("handoff."):], func(ctx context.Context) error { return b.timeMove(ctx, s, d, client) })
 		if err != nil {
 			return err
 		}
@@ -143,7 +117,7 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 			ask.BakeMS = admin.DefaultBake.Milliseconds()
 		}
 
-		ro, err = s.rollOut(ctx, ask, func() {})
+		ro, err = s.rollOut(ctx, ask)
 
 		return err
 	}
@@ -183,12 +157,7 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 		return nil
 	}
 
-	// Also report the pauses under their name in earlier versions of Segue, because figure names must stay stable.
-	if d.name == convertedMove {
-		err = b.addPauses(d.name+".unpaced", &ro, b.Processes)
-	}
-
-	return errors.Join(err, b.addPauses(d.name, &ro, b.Processes))
+	return b.addPauses(d.name, &ro)
 }
 
 func (b *bench) addMove(d *deployment, cost spent, before, during *histogram.Histogram) {
@@ -196,10 +165,6 @@ func (b *bench) addMove(d *deployment, cost spent, before, during *histogram.His
 		b.report.add(d.name+".wall", seconds, cost.wall.Seconds(), uint64(b.Processes), "carts, until all old nodes have exited")
 	} else {
 		b.addSpent(d.name, cost)
-	}
-
-	if d.name == unchangedMove {
-		b.addToFloor(d.name, cost)
 	}
 
 	if d.idle {
@@ -235,34 +200,9 @@ func (b *bench) verifyMove(ctx context.Context, d *deployment, client *shopper) 
 	return nil
 }
 
-// measureMoveMemory calls move and reports the peak memory of both nodes. Empty is the source's usage before it was
-// filled.
-func (b *bench) measureMoveMemory(ctx context.Context, s *site, empty resourceUsage, move func() error) error {
-	full, bare, err := s.resourceUsage(ctx)
-	if err != nil {
-		return err
-	}
-
-	source, target, err := s.peakHeap(ctx, move)
-	if err != nil {
-		return err
-	}
-
-	const of = "bytes in use, for this many processes, peak during the handoff, "
-
-	state, n := max(float64(full.Live)-float64(empty.Live), 1), uint64(b.Processes)
-
-	b.report.add(unchangedMove+".memory.source", mebibytesOf,
-		(float64(source)-float64(full.Live))/mebibyte, n, of+"above the level before it")
-	b.report.add(unchangedMove+".memory.target", ratio,
-		(float64(target)-float64(bare.Live))/state, n, of+"relative to the source before it")
-
-	return nil
-}
-
 // stopSources sends SIGTERM to all old nodes and waits until they have exited with status 0.
 func (s *site) stopSources(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 
 	if err := fleet.Stop(ctx, s.sources...); err != nil {

@@ -1,12 +1,11 @@
-// Package bench implements "segue bench" and is not meant to be imported by services. It measures the cost of
-// calls, handoffs, membership changes and idle processes. Each run also measures the machine, because results
-// depend on the hardware and on its current load.
+// Package bench implements "segue bench", which measures the figures in docs/performance.md: the cost of deploys,
+// calls, protected writes and idle processes. Each run also measures the machine, because results depend on the
+// hardware and on its current load.
 //
 // Local calls and idle processes are measured with nodes in this program. For everything
 // else the nodes are separate processes with default settings, called over loopback with TLS.
 //
-// For comparison, Redis and Erlang/OTP can do the same work in the same run ([Config.Peers]). The Goals of a
-// [Report] compare the results with their targets.
+// For comparison, Redis and Erlang/OTP can do the same work in the same run ([Config.Peers]).
 //
 // The main workload of [Handoff] is a shopping cart: a state with a map and nested lists, which the next release
 // converts. [Config.Only] selects which of the handoff measurements run.

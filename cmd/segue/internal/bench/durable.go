@@ -103,7 +103,7 @@ func (b *bench) withGuestWriter(ctx context.Context, owner *process, value []byt
 			return err
 		}
 
-		addresses := newCaller(calledProcesses).addresses
+		addresses := callerOf(kind, calledProcesses, guest).addresses
 
 		return f(ctx, func(ctx context.Context, _, key int) error {
 			_, err := node.Call[struct{}](ctx, guest.Node, addresses[key], put{Body: value})

@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +24,6 @@ var erlangSources embed.FS
 // erlangMove is one line of the Erlang program's output. Times are in microseconds.
 type erlangMove struct {
 	Name   string   `json:"name"`
-	Batch  int      `json:"batch"`
 	Wall   int64    `json:"wall"`
 	Served int64    `json:"served"`
 	CPU    int64    `json:"cpu"`
@@ -42,12 +43,11 @@ func (e *erlangMove) moved() moved {
 	return m
 }
 
-// erlang measures Erlang/OTP. It moves processes between two nodes in batches, and then upgrades the code of one
-// node's processes in place.
+// erlang measures Erlang/OTP. It moves processes between two nodes in batches.
 func (b *bench) erlang(ctx context.Context) error {
 	var parts []string
 
-	for _, p := range [...]Part{PartTransformed, PartUnchanged, PartLarge, PartUpgrade} {
+	for _, p := range [...]Part{PartTransformed, PartUnchanged} {
 		// A "-pause" part needs no run of its own, because one Erlang move measures both the duration and the
 		// pauses.
 		if b.selected(p, p+"-pause") {
@@ -75,37 +75,21 @@ func (b *bench) erlang(ctx context.Context) error {
 		return errors.New("the program printed no results")
 	}
 
-	small := map[string][]moved{} // one move for each batch size
-
+	moves := map[string][]moved{} // one move for each batch size
 	for i := range lines {
-		m := lines[i].moved()
-
-		switch lines[i].Name {
-		case "peace", "transformed":
-			small[lines[i].Name] = append(small[lines[i].Name], m)
-		case "large":
-			b.addToLarge("erlang.large", m.spent)
-			b.addLatencies("erlang.large", &m, b.called()+b.Large)
-		default: // an in-place code upgrade, which suspends the processes "together" or "each" in turn
-			b.addLatencies("erlang.upgrade."+lines[i].Name, &m, b.Processes)
-		}
+		moves[lines[i].Name] = append(moves[lines[i].Name], lines[i].moved())
 	}
 
-	if list := small["transformed"]; list != nil {
-		b.addBest("erlang.transformed", list)
-	}
-
-	if list := small["peace"]; list != nil {
-		b.addToFloor("erlang.peace", b.addBest("erlang.peace", list))
+	for _, name := range slices.Sorted(maps.Keys(moves)) {
+		b.addBest("erlang."+name, moves[name])
 	}
 
 	return nil
 }
 
-// compileErlang compiles the Erlang program, with an old and a new version of the module item.
+// compileErlang compiles the Erlang program.
 func compileErlang(ctx context.Context, dir string) error {
-	next := filepath.Join(dir, "new")
-	if err := os.MkdirAll(next, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create a directory: %w", err)
 	}
 
@@ -120,10 +104,8 @@ func compileErlang(ctx context.Context, dir string) error {
 		}
 	}
 
-	for _, args := range [...][]string{{"erlc", "cart.erl", "item.erl", "mover.erl"}, {"erlc", "-DNEW", "-o", "new", "item.erl"}} {
-		if _, err := fleet.Output(ctx, fleet.Command{Args: args, Dir: dir}); err != nil {
-			return fmt.Errorf("compile the program: %w", err)
-		}
+	if _, err := fleet.Output(ctx, fleet.Command{Args: []string{"erlc", "cart.erl", "item.erl", "mover.erl"}, Dir: dir}); err != nil {
+		return fmt.Errorf("compile the program: %w", err)
 	}
 
 	return nil
@@ -169,7 +151,7 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 		}
 
 		args := []string{"-run", "mover", "main", second, client, strings.Join(parts, ",")}
-		for _, n := range append([]int{b.Processes, b.Size, cartLines(b.Size), b.Remote, b.Large, largeSize}, batches()...) {
+		for _, n := range append([]int{b.Processes, cartLines(b.Size), b.Remote}, batches()...) {
 			args = append(args, strconv.Itoa(n))
 		}
 

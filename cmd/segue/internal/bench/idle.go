@@ -9,19 +9,6 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// idle measures the cost of idle processes and nodes.
-func (b *bench) idle(ctx context.Context) error {
-	if err := b.inCluster(ctx, b.idleProcesses); err != nil {
-		return fmt.Errorf("idle processes: %w", err)
-	}
-
-	if err := b.inCluster(ctx, b.idleNodes); err != nil {
-		return fmt.Errorf("idle nodes: %w", err)
-	}
-
-	return nil
-}
-
 // idleProcesses measures the memory of processes that were called once.
 func (b *bench) idleProcesses(ctx context.Context, c *nodes) error {
 	b.note("  %d idle processes", b.Processes)
@@ -94,42 +81,4 @@ func heapInUse() float64 {
 	runtime.ReadMemStats(&m)
 
 	return float64(m.HeapAlloc)
-}
-
-// idleNodes measures the CPU time and goroutines of a cluster without traffic.
-func (b *bench) idleNodes(ctx context.Context, c *nodes) error {
-	b.note("  %d idle nodes", b.Nodes)
-
-	goroutines := runtime.NumGoroutine()
-
-	for range b.Nodes {
-		if _, err := c.start(ctx, oldRelease, b.Nodes); err != nil {
-			return err
-		}
-	}
-
-	for _, m := range c.all {
-		if err := m.ready(ctx); err != nil {
-			return err
-		}
-	}
-
-	s, err := spend(func() error {
-		if !clock.Pause(ctx, b.Duration) {
-			return context.Cause(ctx)
-		}
-
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-
-	n, nodes := uint64(b.Nodes), float64(b.Nodes)
-	of := fmt.Sprintf("nodes of one cluster, for %v", b.Duration)
-
-	b.report.add("idle.node.cpu", percent, 100*s.cpu.Seconds()/s.wall.Seconds()/nodes, n, of+", per node, as a share of one CPU")
-	b.report.add("idle.node.goroutines", number, float64(runtime.NumGoroutine()-goroutines)/nodes, n, of+", each")
-
-	return nil
 }

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/segue-cluster/segue/admin"
 )
 
 // measure calls f and returns its duration and the CPU time of the nodes. With
@@ -71,20 +69,6 @@ func cpuOf(ctx context.Context, list []*process, line string) (sum time.Duration
 	}
 
 	return sum, nil
-}
-
-// moveUnpaced moves everything as fast as possible. The cost has the time until the last shard
-// has arrived and the CPU time until the rollout has ended.
-func (b *bench) moveUnpaced(ctx context.Context, s *site, name string) (cost spent, ro admin.Rollout, err error) {
-	whole, err := b.measure(ctx, name, s.sources, s.targets, func() (err error) {
-		began := time.Now()
-		ro, err = s.move(ctx, admin.StartRequest{NoPacing: true}, func() { cost.wall = time.Since(began) })
-
-		return err
-	})
-	cost.cpu = whole.cpu
-
-	return cost, ro, err
 }
 
 // addServed adds the time from the start of a move until every process has answered a call.

@@ -9,10 +9,8 @@ type Move struct {
 	What   string `json:"what"`   // human-readable label
 
 	Seconds float64 `json:"seconds"`
-	// ToBaseline is the duration relative to a move at full speed without client traffic. AtMost is the target for
-	// that ratio.
+	// ToBaseline is the duration relative to a move at full speed without client traffic.
 	ToBaseline float64 `json:"to_baseline,omitempty"`
-	AtMost     float64 `json:"at_most,omitempty"`
 
 	PauseMS float64 `json:"pause_p50_ms,omitempty"`
 	// ClientMS is the 99th percentile of the client's latency, and ToBefore its ratio to the one before the move.
@@ -32,10 +30,10 @@ func (r *Report) moves() []Move {
 		return 0
 	}
 
-	add := func(name, what string, goal float64) {
+	add := func(name, what string) {
 		if r.Figure(name+".wall") != nil {
 			list = append(list, Move{
-				Figure: name, What: what, Seconds: median(name + ".wall"), ToBaseline: median(name + ".wall.to_baseline"), AtMost: goal,
+				Figure: name, What: what, Seconds: median(name + ".wall"), ToBaseline: median(name + ".wall.to_baseline"),
 				PauseMS: median(name + ".pause.p50"), ClientMS: median(name + ".client.p99"),
 				ToBefore: median(name + ".client.p99.to_before"),
 			})
@@ -43,13 +41,13 @@ func (r *Report) moves() []Move {
 	}
 
 	for _, d := range deployments() {
-		add(d.name, d.what, d.goal)
+		add(d.name, d.what)
 
 		state, _, _ := strings.Cut(d.what, ":")
 		move := strings.TrimPrefix(d.name, "handoff")
 
-		add(string(Erlang)+move, state+": Erlang/OTP", 0)
-		add(string(Redis)+move, state+": Redis MIGRATE", 0)
+		add(string(Erlang)+move, state+": Erlang/OTP")
+		add(string(Redis)+move, state+": Redis MIGRATE")
 	}
 
 	return list

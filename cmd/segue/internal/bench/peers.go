@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ const (
 // Peers returns all peers.
 func Peers() []Peer { return []Peer{Redis, Erlang} }
 
-// batches returns the batch sizes with which a peer moves small states. Only the fastest move is reported.
+// batches returns the batch sizes with which a peer moves states. Only the fastest move is reported.
 func batches() []int { return []int{100, 1000} }
 
 // programs returns the executables that a peer needs, and their Debian package.
@@ -101,14 +102,12 @@ func best(list []moved) moved {
 	return slices.MinFunc(list, func(a, b moved) int { return cmp.Compare(a.wall, b.wall) })
 }
 
-// addBest adds the figures of a peer's fastest move of all small states, and returns their cost.
-func (b *bench) addBest(name string, list []moved) spent {
+// addBest adds the figures of a peer's fastest move.
+func (b *bench) addBest(name string, list []moved) {
 	m := best(list)
 	b.addSpent(name, m.spent)
 	b.addServed(name, m.served)
-	b.addLatencies(name, &m, b.Processes)
-
-	return m.spent
+	b.addLatencies(name, &m)
 }
 
 // addToPeers adds the ratios of Segue's figures to those of the peers in the current run.
@@ -128,13 +127,23 @@ func (b *bench) addToPeers() {
 }
 
 // addLatencies reports the client latencies and process pauses of a peer's move.
-func (b *bench) addLatencies(name string, m *moved, processes int) {
+func (b *bench) addLatencies(name string, m *moved) {
 	for i, q := range [...]string{"p50", "p99", "max"} {
 		b.report.add(name+".client."+q, milliseconds, float64(m.client[i])/float64(time.Millisecond), m.calls, ofClient)
 
 		if m.pause[i] > 0 {
-			b.report.add(name+".pause."+q, milliseconds, float64(m.pause[i])/float64(time.Millisecond), uint64(processes),
+			b.report.add(name+".pause."+q, milliseconds, float64(m.pause[i])/float64(time.Millisecond), uint64(b.Processes),
 				"processes, by their own clocks")
 		}
 	}
+}
+
+// cutPort splits an address into host and port.
+func cutPort(addr string) (host, port string, err error) {
+	host, port, err = net.SplitHostPort(addr)
+	if err != nil {
+		return "", "", fmt.Errorf("address: %w", err)
+	}
+
+	return host, port, nil
 }

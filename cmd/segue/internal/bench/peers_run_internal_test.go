@@ -3,8 +3,8 @@
 package bench
 
 import (
+	"strings"
 	"testing"
-	"time"
 )
 
 func TestReplicatedWrites(t *testing.T) {
@@ -25,10 +25,9 @@ func TestPeers(t *testing.T) {
 
 	c := Default(Handoff)
 	c.Processes = 10_000
-	c.Large = 10
 	c.Peers = Peers()
-	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir(), floorSmallCost: spent{time.Second, time.Second, 0}}
-	b.Note, b.floorLargeCost = func(line string) { t.Log(line) }, b.floorSmallCost
+	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir()}
+	b.Note = func(line string) { t.Log(line) }
 
 	if err := b.peers(t.Context()); err != nil {
 		t.Fatal(err)
@@ -40,15 +39,9 @@ func TestPeers(t *testing.T) {
 		}
 	}
 
-	for _, g := range b.report.judge() {
-		for _, p := range Peers() {
-			if v, ok := g.Peers[p]; ok && v <= 0 {
-				t.Errorf("%s of %s is %v, want more than 0", g.Figure, p, v)
-			}
-		}
-
-		if g.Figure == "handoff.peace.cpu.to_floor" && len(g.Peers) != len(Peers()) {
-			t.Errorf("%s is there of %v only", g.Figure, g.Peers)
+	for _, f := range b.report.Figures {
+		if !strings.HasPrefix(f.Name, "machine.") && f.Least() <= 0 {
+			t.Errorf("%s is %v, want more than 0", f.Name, f.Runs)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// The reference measurements that Segue is compared with, in floor.go and calibrate.go, use the msgpack library
+// The reference measurements that Segue is compared with, in calibrate.go and with Redis, use the msgpack library
 // directly. Segue's codec adds checks, which would slow the reference down and so flatter Segue.
 
 // plainEncoder encodes a sequence of carts into a reused buffer.

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"runtime"
-	"runtime/metrics"
 	"runtime/pprof"
 	"strconv"
 	"strings"
@@ -23,13 +22,18 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
+const (
+	pollInterval = 2 * time.Millisecond // interval between polls of a node
+	pollTimeout  = 5 * time.Second      // timeout of one poll
+	settleWithin = 60 * time.Second     // timeout of any wait for a cluster
+)
+
 // A group is a set of nodes in child processes. Only its requests to the nodes are safe for concurrent use.
 type group struct {
 	cookie, program string
 	processes       *fleet.Group
 	http            *http.Client
 	workload        workload
-	environ         []string // additional environment of the child processes
 	all             []*process
 }
 
@@ -54,7 +58,6 @@ type started struct {
 // resourceUsage is a node's resource usage, with which it answers each line on its standard input.
 type resourceUsage struct {
 	CPU  time.Duration `json:"cpu"`  // CPU time since the start
-	Live uint64        `json:"live"` // bytes that were in use at the end of the last collection
 	Peak uint64        `json:"peak"` // largest resident set so far, in bytes
 
 	Error string `json:"error,omitempty"` // why the command failed
@@ -83,10 +86,6 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	cfg.App = "bench"
 	cfg.Release = release
 	cfg.Kinds = workload(features).kinds(release)
-
-	if err := openPostgres(&cfg); err != nil {
-		return err
-	}
 
 	n, err := node.New(cfg)
 	if err != nil {
@@ -137,8 +136,6 @@ func serveParent(ctx context.Context, out io.Writer, s *started) (context.Contex
 
 // answer executes each line of in as a command, and replies with this process's resource usage.
 func answer(in io.Reader, out *json.Encoder) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-
 	var profile profiler
 
 	for lines := bufio.NewScanner(in); lines.Scan(); {
@@ -153,9 +150,7 @@ func answer(in io.Reader, out *json.Encoder) {
 			err = profile.start(line[len(startProfile):])
 		}
 
-		metrics.Read(live)
-
-		t := resourceUsage{CPU: cpuTime(), Live: live[0].Value.Uint64(), Peak: peakMemory()}
+		t := resourceUsage{CPU: cpuTime(), Peak: peakMemory()}
 		if err != nil {
 			t.Error = err.Error()
 		}
@@ -211,7 +206,7 @@ func (g *group) start(ctx context.Context, release string, expect int, more ...s
 func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
 	launched, err := g.processes.Start("n"+strconv.Itoa(len(g.all)), fleet.Command{
 		Path: g.program, Args: append([]string{os.Args[0], "bench"}, args...), // keep argv[0], on which the program may dispatch
-		Env: append([]string{"TMPDIR=" + os.TempDir()}, g.environ...), CleanEnv: true,
+		Env: []string{"TMPDIR=" + os.TempDir()}, CleanEnv: true,
 		Pipes: true, Stderr: os.Stderr,
 	})
 	if err != nil {
@@ -261,4 +256,18 @@ func (p *process) resourceUsage(ctx context.Context, line string) (t resourceUsa
 	}
 
 	return t, err
+}
+
+// ready waits until a node reports that it is ready.
+func (g *group) ready(ctx context.Context, p *process) error {
+	return until(ctx, p.name+" is ready", func(ctx context.Context) error {
+		_, err := fleet.Get(ctx, g.http, "http://"+p.addrs.Ops+"/readyz")
+
+		return err
+	})
+}
+
+// until calls check until it returns nil.
+func until(ctx context.Context, condition string, check func(context.Context) error) error {
+	return fleet.Poller{Timeout: settleWithin, Interval: pollInterval}.Until(ctx, condition, check)
 }

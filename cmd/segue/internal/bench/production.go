@@ -41,39 +41,24 @@ type production struct {
 	admin      *admin.Client // connected to a node that stays
 }
 
-// wholeDeploys measures each way to deploy, with this program and with [Config.Baseline].
+// wholeDeploys measures each way to deploy.
 func (b *bench) wholeDeploys(ctx context.Context) error {
 	for _, way := range []string{withRollout, withSignal} {
-		if err := b.wholeDeploy(ctx, "deploy."+way, way, b.Program); err != nil {
+		if err := b.wholeDeploy(ctx, way); err != nil {
 			return fmt.Errorf("deploy by %s: %w", way, err)
-		}
-
-		if b.Baseline == "" {
-			continue
-		}
-
-		if err := b.wholeDeploy(ctx, "baseline."+way, way, b.Baseline); err != nil {
-			return fmt.Errorf("deploy by %s with %s: %w", way, b.Baseline, err)
-		}
-
-		for _, figure := range []string{
-			"wall", "cpu", "client.p99", "memory", "import.memory", "checks.wall", "checks.client.p99",
-			"move.wall", "move.client.p99", "stop.wall", "stop.client.p99",
-		} {
-			name := way + "." + figure
-			b.addRatio("deploy."+name+".to_baseline", "deploy."+name, "baseline."+name, "carts, relative to the baseline in the same run")
 		}
 	}
 
 	return nil
 }
 
-func (b *bench) wholeDeploy(ctx context.Context, name, way, program string) error {
+func (b *bench) wholeDeploy(ctx context.Context, way string) error {
+	name := "deploy." + way
 	b.note("  deploying %d carts: %s", b.Processes, name)
 
 	return b.withDataDir(func(dir string) error {
 		return b.inGroup(ctx, func(ctx context.Context, g *group) error {
-			g.program, g.workload = program, gatedCarts
+			g.workload = gatedCarts
 			p := &production{group: g, name: name, way: way, dir: dir, wait: time.Duration(b.Processes) * waitPerCart}
 
 			defer p.close()

@@ -3,11 +3,7 @@ package bench
 import (
 	"bytes"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"math/rand/v2"
-	"net"
-	"os"
 	"strings"
 
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -49,16 +45,8 @@ type (
 	fill    struct{ Number, Size int64 }
 	add     struct{ By int64 }
 	put     struct{ Body []byte }
-	digest  struct{ Owner, Body int64 }
 	total   struct{ Sum int64 }
-	end     struct{}
-	hold    struct{ Until string } // blocks the turn until the server at this address closes the connection
-	visit   struct{}
 	inspect struct{}
-	place   struct { // where a turn ran
-		PID     int
-		Session uint64 // the open handoff session, or 0
-	}
 )
 
 // newRecord derives a record from number. Its encoding has about size bytes. Records share no memory, as if each
@@ -81,10 +69,6 @@ func newRecord(number int64, size int) record {
 	return r
 }
 
-func (r *record) digest() digest {
-	return digest{Owner: r.Owner, Body: int64(crc32.ChecksumIEEE(r.Body))}
-}
-
 // recordKind is the same in each release: no conversion is measured.
 func recordKind(more ...node.KindOption) node.Kind { return recordKindNamed(kind, more...) }
 
@@ -105,11 +89,6 @@ func recordKindNamed(name string, more ...node.KindOption) node.Kind {
 
 			return struct{}{}, nil
 		}),
-		node.Query("digest", func(_ *node.Turn, r *record, _ inspect) (digest, error) { return r.digest(), nil }),
-		node.On("hold", func(_ *node.Turn, _ *record, m hold) (struct{}, error) { return struct{}{}, awaitHangUp(m.Until) }),
-		node.On("visit", func(t *node.Turn, _ *record, _ visit) (place, error) {
-			return place{PID: os.Getpid(), Session: uint64(t.Token().Session)}, nil
-		}),
 		node.Query("get", func(_ *node.Turn, r *record, _ struct{}) (total, error) { return total{r.Sum}, nil }),
 		node.WhenLost(node.Empty),
 	)...)
@@ -119,18 +98,3 @@ func recordKindNamed(name string, more ...node.KindOption) node.Kind {
 func addressOf(number int) string { return addressIn(kind, number) }
 
 func addressIn(kind string, number int) string { return fmt.Sprintf("%s/%d", kind, number) }
-
-// awaitHangUp connects to addr and blocks until the server closes the connection.
-func awaitHangUp(addr string) error {
-	conn, err := net.DialTimeout("tcp", addr, pollTimeout) //nolint:noctx // a turn has no context
-	if err != nil {
-		return fmt.Errorf("dial: %w", err)
-	}
-	defer conn.Close()
-
-	if _, err := io.Copy(io.Discard, conn); err != nil {
-		return fmt.Errorf("wait: %w", err)
-	}
-
-	return nil
-}

@@ -3,7 +3,6 @@ package bench
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -23,7 +22,7 @@ type redisPair struct {
 
 // redis measures moving keys between two Redis servers with batched MIGRATE commands.
 func (b *bench) redis(ctx context.Context) error {
-	if !b.selected(PartUnchanged, PartUnchangedPause, PartLarge) {
+	if !b.selected(PartUnchanged) {
 		return nil
 	}
 
@@ -36,28 +35,23 @@ func (b *bench) redis(ctx context.Context) error {
 		}
 
 		value, err := new(plainEncoder).encode([]cartV1{newCart(1, b.Size)})
-
-		if err == nil && b.selected(PartUnchanged, PartUnchangedPause) {
-			err = b.redisSmall(ctx, p, value)
+		if err != nil {
+			return err
 		}
 
-		if err == nil && b.selected(PartLarge) {
-			err = b.redisLarge(ctx, p, value)
-		}
-
-		return err
+		return b.redisMoves(ctx, p, value)
 	})
 }
 
-func (b *bench) redisSmall(ctx context.Context, p *redisPair, value []byte) error {
-	var small []moved
+func (b *bench) redisMoves(ctx context.Context, p *redisPair, value []byte) error {
+	var moves []moved
 
 	for _, batch := range batches() {
-		if err := p.fill(0, b.Processes, value); err != nil {
+		if err := p.fill(b.Processes, value); err != nil {
 			return fmt.Errorf("fill: %w", err)
 		}
 
-		m, err := p.moveUnderClient(ctx, b.Processes, value, func() error { return p.migrate(0, b.Processes, batch) })
+		m, err := p.moveUnderClient(ctx, b.Processes, value, func() error { return p.migrate(b.Processes, batch) })
 		if err != nil {
 			return err
 		}
@@ -68,30 +62,10 @@ func (b *bench) redisSmall(ctx context.Context, p *redisPair, value []byte) erro
 		}
 
 		m.served = m.wall + calls
-		small = append(small, m)
+		moves = append(moves, m)
 	}
 
-	b.addToFloor("redis.peace", b.addBest("redis.peace", small))
-
-	return nil
-}
-
-func (b *bench) redisLarge(ctx context.Context, p *redisPair, value []byte) error {
-	// The client writes to the small keys, which move first.
-	block := bytes.Repeat([]byte{'x'}, largeSize)
-	if err := errors.Join(p.fill(0, b.called(), value), p.fill(b.called(), b.Large, block)); err != nil {
-		return fmt.Errorf("fill: %w", err)
-	}
-
-	m, err := p.moveUnderClient(ctx, b.called(), value, func() error {
-		return errors.Join(p.migrate(0, b.called(), batches()[0]), p.migrate(b.called(), b.Large, 1))
-	})
-	if err != nil {
-		return err
-	}
-
-	b.addToLarge("redis.large", m.spent)
-	b.addLatencies("redis.large", &m, b.Large)
+	b.addBest("redis.peace", moves)
 
 	return nil
 }
@@ -174,14 +148,14 @@ func startRedisServer(ctx context.Context, g *fleet.Group, dir string, options .
 
 func redisKey(i int) []byte { return strconv.AppendInt([]byte("key:"), int64(i), 10) }
 
-// fill empties the target and writes n keys to the source, starting at number first.
-func (p *redisPair) fill(first, n int, value []byte) error {
+// fill empties the target and writes n keys to the source.
+func (p *redisPair) fill(n int, value []byte) error {
 	if _, err := p.target.ask("FLUSHALL"); err != nil {
 		return err
 	}
 
-	for i, sent := first, 0; i < first+n || sent > 0; {
-		if i < first+n {
+	for i, sent := 0, 0; i < n || sent > 0; {
+		if i < n {
 			if err := p.source.send("SET", redisKey(i), value); err != nil {
 				return err
 			}
@@ -190,7 +164,7 @@ func (p *redisPair) fill(first, n int, value []byte) error {
 			sent++
 		}
 
-		if sent == redisPipeline || i == first+n {
+		if sent == redisPipeline || i == n {
 			for ; sent > 0; sent-- {
 				if _, err := p.source.readReply(); err != nil {
 					return err
@@ -202,16 +176,16 @@ func (p *redisPair) fill(first, n int, value []byte) error {
 	return nil
 }
 
-// migrate moves n keys in batches, starting at number first.
-func (p *redisPair) migrate(first, n, batch int) error {
+// migrate moves n keys in batches.
+func (p *redisPair) migrate(n, batch int) error {
 	host, port, err := cutPort(p.target.RemoteAddr().String())
 	if err != nil {
 		return err
 	}
 
-	for i := first; i < first+n; i += batch {
+	for i := 0; i < n; i += batch {
 		args := [][]byte{[]byte(host), []byte(port), nil, []byte("0"), []byte("60000"), []byte("KEYS")}
-		for j := i; j < min(i+batch, first+n); j++ {
+		for j := i; j < min(i+batch, n); j++ {
 			args = append(args, redisKey(j))
 		}
 

@@ -10,8 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/histogram"
 )
 
-// A Report holds the results of a benchmark. The names of JSON fields, figures and units are stable; new ones may
-// be added.
+// A Report holds the results of a benchmark.
 type Report struct {
 	Segue   string   `json:"segue"` // version
 	Go      string   `json:"go"`
@@ -19,7 +18,6 @@ type Report struct {
 	Verb    Verb     `json:"verb"`
 	Runs    int      `json:"runs"`            // runs started; the last may have failed
 	Figures []Figure `json:"figures"`         // the machine's figures come first
-	Goals   []Goal   `json:"goals"`           // the goals whose figures were measured
 	Moves   []Move   `json:"moves,omitempty"` // the timed moves of [Handoff]
 }
 
@@ -98,7 +96,6 @@ const (
 	mebibytesOf  = "MiB"
 	perSecond    = "calls/s"
 	bytesEach    = "B"
-	percent      = "%"
 	ratio        = "x"
 	number       = "count"
 )
@@ -107,7 +104,5 @@ const (
 const mebibyte = 1 << 20
 
 func newReport(c *Config) Report {
-	return Report{
-		Segue: segue.Version, Go: runtime.Version(), CPUs: runtime.GOMAXPROCS(0), Verb: c.Verb, Figures: []Figure{}, Goals: []Goal{},
-	}
+	return Report{Segue: segue.Version, Go: runtime.Version(), CPUs: runtime.GOMAXPROCS(0), Verb: c.Verb, Figures: []Figure{}}
 }

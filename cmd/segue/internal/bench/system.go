@@ -1,10 +1,7 @@
 package bench
 
 import (
-	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -31,20 +28,4 @@ func peakMemory() uint64 {
 	}
 
 	return uint64(u.Maxrss) << 10
-}
-
-// migratedBytes returns the bytes of memory that the kernel has migrated since boot, or false if that is unknown. The
-// kernel migrates pages to compact memory, for up to a second at a time, and a thread that touches a migrating
-// page blocks.
-func migratedBytes() (uint64, bool) {
-	counters, err := os.ReadFile("/proc/vmstat") // Linux
-	if err != nil {
-		return 0, false
-	}
-
-	_, rest, _ := strings.Cut(string(counters), "\npgmigrate_success ")
-	number, _, _ := strings.Cut(rest, "\n")
-	pages, err := strconv.ParseUint(number, 10, 64)
-
-	return pages * uint64(os.Getpagesize()), err == nil
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguemap"
 )
@@ -19,13 +18,12 @@ type workload string
 
 const (
 	plainCarts    workload = "plain"
-	timerCarts    workload = "timer"  // each has a pending timer
 	mapCarts      workload = "map"    // they are entries of a seguemap, with a TTL
 	mirroredCarts workload = "mirror" // the kinds "cart" and "record" are mirrored
 	gatedCarts    workload = "gated"  // both releases answer alike, so that the gates of a rollout pass
 )
 
-// distant is the delay of timers and the TTL of entries: none expires during a measurement.
+// distant is the TTL of entries: none expires during a measurement.
 const distant = time.Hour
 
 // kinds returns the kinds that a release hosts.
@@ -36,15 +34,11 @@ func (w workload) kinds(release string) []node.Kind {
 	}
 
 	cart := cartKind(release, w, options)
-
-	switch {
-	case w == mapCarts && release == convertingRelease:
-		cart = seguemap.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)).Kind()
-	case w == mapCarts:
+	if w == mapCarts {
 		cart = cartMap().Kind()
 	}
 
-	return []node.Kind{recordKind(options...), archiveKind(), cart, recordKindNamed(nonBlocking, node.NonBlocking())}
+	return []node.Kind{recordKind(options...), cart, recordKindNamed(nonBlocking, node.NonBlocking())}
 }
 
 func cartMap() *seguemap.Definition[cartV1] { return seguemap.MustDefine[cartV1](carts, 1) }
@@ -89,29 +83,12 @@ var errMissingEntry = errors.New("a cart is missing from the map")
 
 // write increments a counter in a random cart.
 func (s *shopper) write(ctx context.Context) error {
-	i := rand.IntN(s.carts)
-
-	if s.entries == nil {
-		_, err := node.Call[total](ctx, s.node, addressIn(carts, i), add{By: 1})
-
-		return err
-	}
-
-	_, err := s.entries.Update(ctx, strconv.Itoa(i), func(c *cartV1, found bool) error {
-		if !found {
-			return errMissingEntry
-		}
-
-		c.Sum++
-
-		return nil
-	})
+	_, err := node.Call[total](ctx, s.node, addressIn(carts, rand.IntN(s.carts)), add{By: 1})
 
 	return err
 }
 
-// read returns a summary of cart i. A map entry is fetched in schema version 1, which has no currency, so its
-// summary has none either.
+// read returns a summary of cart i.
 func (s *shopper) read(ctx context.Context, i int) (receipt, error) {
 	if s.entries == nil {
 		return node.Call[receipt](ctx, s.node, addressIn(carts, i), inspect{})
@@ -144,7 +121,7 @@ func (s *shopper) verify(ctx context.Context, callers, n int, converted bool) (t
 		c := newCart(int64(i), s.size)
 
 		want := c.receipt()
-		if converted && s.entries == nil {
+		if converted {
 			want.Currency = cartCurrency
 		}
 

@@ -15,7 +15,7 @@ const (
 )
 
 // writeCosts measures the CPU time of incrementing a counter in a small and in a large state, a shopping cart. It
-// does so for each feature that copies the state after a write: a bake, a mirror and synchronous durability.
+// does so for two features that copy the state after a write: a bake and a mirror.
 func (b *bench) writeCosts(ctx context.Context) error {
 	for _, c := range []struct {
 		name  string
@@ -23,7 +23,6 @@ func (b *bench) writeCosts(ctx context.Context) error {
 	}{
 		{"bake", setup{next: convertingRelease}},
 		{"mirror", setup{workload: mirroredCarts, nodes: 3}},
-		{"sync", setup{store: embeddedStore}},
 	} {
 		b.note("  small writes: %s", c.name)
 
@@ -52,7 +51,7 @@ func (b *bench) writeCost(ctx context.Context, s *site, name string, size int) e
 	}
 
 	if s.next != "" {
-		if _, err := s.rollOut(ctx, admin.StartRequest{BakeMS: bakeTime.Milliseconds()}, func() {}); err != nil {
+		if _, err := s.rollOut(ctx, admin.StartRequest{BakeMS: bakeTime.Milliseconds()}); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,6 @@ func newBenchDeploy(a *app) *cobra.Command {
 
 	f := v.cmd.Flags()
 	f.IntVar(&v.cfg.Shards, "shards", v.cfg.Shards, "number of shards")
-	a.pathVar(f, &v.cfg.Baseline, "baseline", "", "segue executable of another version to compare with; see make bench-deploy")
 	a.pathVar(f, &v.cfg.Profile, "profile", "", "write a CPU profile of each node and phase to this directory")
 
 	return v.cmd

@@ -25,13 +25,3 @@ func (v *benchVerb) redis() *benchVerb {
 
 	return v
 }
-
-func newBenchCapacity(a *app) *cobra.Command {
-	v := a.newBenchVerb(bench.Capacity, "Measure restarts, a rollout and memory with many durable processes").states().nodes().remote()
-	v.cmd.Long = "Fill a durable cluster, and kill and restart all nodes at a tenth, half and all of the processes. Then\n" +
-		"roll it out and read every process. All data is written below TMPDIR."
-	v.cmd.Example = "  segue bench capacity --processes 2000000 --memory 512"
-	v.cmd.Flags().IntVar(&v.cfg.Memory, "memory", 0, "memory budget of each node in MiB; GOMEMLIMIT is 85% of it (default: none)")
-
-	return v.cmd
-}

@@ -17,8 +17,8 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/bench"
 )
 
-// The built program runs a benchmark: it starts copies of itself as nodes, and kills one.
-func TestBenchMembership(t *testing.T) {
+// The built program runs a benchmark: it starts copies of itself as nodes.
+func TestBenchCalls(t *testing.T) {
 	t.Parallel()
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -27,7 +27,7 @@ func TestBenchMembership(t *testing.T) {
 	var out, errs bytes.Buffer
 
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "out.json")
-	cmd := exec.CommandContext(ctx, "segue", "bench", "membership", "--runs", "1", "--duration", "50ms", "--json", file)
+	cmd := exec.CommandContext(ctx, "segue", "bench", "calls", "--runs", "1", "--duration", "50ms", "--json", file)
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir)
 	cmd.Stdout = &out
 	cmd.Stderr = &errs
@@ -46,9 +46,8 @@ func TestBenchMembership(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, name := range []string{"form", "join", "leader_killed.writable", "leader_killed.served"} {
-		name = "membership." + name
-		if f := r.Figure(name); f == nil || f.Median <= 0 || f.Unit != "ms" || f.Sample != 1 {
+	for _, name := range []string{"calls.local.cpu", "calls.remote.cpu"} {
+		if f := r.Figure(name); f == nil || f.Median <= 0 || f.Unit != "us" || f.Sample == 0 {
 			t.Errorf("%s is %+v, want a time", name, f)
 		}
 
@@ -62,20 +61,12 @@ func TestBenchMembership(t *testing.T) {
 	}
 }
 
-// A benchmark that is cut off shows what it has measured, and leaves the table of
-// whole runs as it is.
+// A benchmark that is cut off shows what it has measured.
 func TestBenchIsCutOff(t *testing.T) {
 	t.Parallel()
 
-	const table = "<!-- segue bench calls: begin -->\nwhole\n<!-- segue bench calls: end -->\n"
-
-	file, page := filepath.Join(t.TempDir(), "out.json"), filepath.Join(t.TempDir(), "page.md")
-	if err := os.WriteFile(page, []byte(table), 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	cmd := exec.CommandContext(t.Context(), "segue", "bench", "calls", "--runs", "100", "--duration", "50ms", "--timeout", "2s",
-		"--json", file, "--markdown", page)
+	file := filepath.Join(t.TempDir(), "out.json")
+	cmd := exec.CommandContext(t.Context(), "segue", "bench", "calls", "--runs", "100", "--duration", "50ms", "--timeout", "2s", "--json", file)
 
 	out, err := cmd.CombinedOutput()
 
@@ -85,11 +76,7 @@ func TestBenchIsCutOff(t *testing.T) {
 	}
 
 	var r bench.Report
-	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &r) != nil || r.Figure("machine.tcp.throughput") == nil {
+	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &r) != nil || r.Figure("machine.msgpack.encode") == nil {
 		t.Errorf("the file has %s, %v, want figures", b, err)
-	}
-
-	if b, err := os.ReadFile(page); err != nil || string(b) != table {
-		t.Errorf("the page has %s, %v, want the former table", b, err)
 	}
 }

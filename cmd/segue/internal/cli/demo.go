@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -117,41 +116,6 @@ func writeJSON(file string, v any) error {
 	}
 
 	return writeText(file, string(b))
-}
-
-// writeBetween replaces the text between the named markers of a Markdown file, unless file is empty.
-func writeBetween(file, name, text string) error {
-	before, after, err := cutAtMarkers(file, name)
-	if err != nil {
-		return err
-	}
-
-	return writeText(file, before+text+after)
-}
-
-// cutAtMarkers splits a Markdown file at the comments "NAME: begin" and "NAME: end". It returns the text through
-// the first marker and the text from the second marker on. An existing file without the markers is an error, so
-// that a file named by mistake is not overwritten.
-func cutAtMarkers(file, name string) (before, after string, err error) {
-	begin, end := "<!-- "+name+": begin -->\n", "<!-- "+name+": end -->\n"
-
-	old, err := os.ReadFile(file)
-	if file == "" || errors.Is(err, fs.ErrNotExist) {
-		return begin, end, nil
-	}
-
-	if err != nil {
-		return "", "", fmt.Errorf("read the previous table: %w", err)
-	}
-
-	before, rest, found := strings.Cut(string(old), begin)
-
-	_, after, ended := strings.Cut(rest, end)
-	if !found || !ended {
-		return "", "", fmt.Errorf("%s has no markers for the table: add these lines to it:\n%s%s", file, begin, end)
-	}
-
-	return before + begin, end + after, nil
 }
 
 // writeText writes text, unless file is empty.

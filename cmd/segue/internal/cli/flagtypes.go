@@ -15,12 +15,6 @@ func sizeVar(f *pflag.FlagSet, p *int, name string, value int, usage string) {
 	setSyntax(f.Lookup(name), normalSize)
 }
 
-// percentVar declares a percentage, which may end in "%".
-func percentVar(f *pflag.FlagSet, p *int, name string, value int, usage string) {
-	f.IntVar(p, name, value, usage)
-	setSyntax(f.Lookup(name), normalPercent)
-}
-
 // percentsVar declares a list of percentages, separated by commas or spaces.
 func percentsVar(f *pflag.FlagSet, p *[]int, name, usage string) {
 	f.IntSliceVar(p, name, nil, usage)

@@ -73,27 +73,3 @@ func (t *Table) Text(p *Printer) string {
 
 	return s.String()
 }
-
-// Markdown formats t as a Markdown table.
-func (t *Table) Markdown() string {
-	var s strings.Builder
-
-	names, rules := make([]string, len(t.Columns)), make([]string, len(t.Columns))
-
-	for i, c := range t.Columns {
-		names[i], rules[i] = strings.ToLower(c.Name), "---"
-		if c.Right {
-			rules[i] = "---:"
-		}
-	}
-
-	for _, row := range append([][]string{names, rules}, t.Rows...) {
-		for _, text := range row {
-			s.WriteString("| " + strings.ReplaceAll(strings.ReplaceAll(Printable(text), "\n", " "), "|", "\\|") + " ")
-		}
-
-		s.WriteString("|\n")
-	}
-
-	return s.String()
-}

@@ -1,20 +1,17 @@
 %% A process with a state. It can leave for another node; then it passes on what
-%% still comes. With NEW it is the next release, whose state has one field more.
+%% still comes.
 -module(item).
 -behaviour(gen_server).
--export([start/1, digest/1, init/1, handle_call/3, handle_cast/2, code_change/3]).
+-export([start/1, init/1, handle_call/3, handle_cast/2]).
 
 start(State) ->
     {ok, Pid} = gen_server:start(?MODULE, State, []),
     Pid.
 
-digest(#{owner := Owner, body := Body}) -> {Owner, erlang:crc32(Body)}.
-
 init(State) -> {ok, State}.
 
 handle_call({add, By}, _From, #{sum := Sum} = State) ->
     {reply, Sum + By, State#{sum := Sum + By}};
-handle_call(digest, _From, State) when is_map(State) -> {reply, digest(State), State};
 handle_call(receipt, _From, State) when is_map(State) -> {reply, cart:receipt(State), State};
 handle_call(expected, _From, State) when is_map(State) -> {reply, cart:expected(State), State};
 %% From here to the answer, which says where the process goes on, nothing is served.
@@ -30,9 +27,3 @@ handle_call(Request, From, {Pid, _Pause} = State) ->
     {noreply, State}.
 
 handle_cast(_Message, State) -> {noreply, State}.
-
--ifdef(NEW).
-code_change(_From, State, _Extra) -> {ok, State#{seen => 0}}.
--else.
-code_change(_From, State, _Extra) -> {ok, State}.
--endif.

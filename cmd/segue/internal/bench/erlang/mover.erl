@@ -1,5 +1,4 @@
-%% Moves processes to another node, and changes the code of processes in place,
-%% while a client calls some of them. Each measurement is a line of JSON, in
+%% Moves processes to another node while a client calls them. Each measurement is a line of JSON, in
 %% microseconds.
 -module(mover).
 -export([main/1, born/2, client/2]).
@@ -8,29 +7,20 @@
 -define(CALL_US, 2000). % between two calls of the client
 -define(MEET_MS, 20000).
 
-%% main(["b@127.0.0.1", "c@127.0.0.1", "part,part", Small, Size, Lines, Callers, Large, LargeSize, Batch, ...]):
-%% so many small and large processes with states of so many bytes, in batches of these
-%% sizes. A cart has so many lines, and so many callers make the first calls.
+%% main(["b@127.0.0.1", "c@127.0.0.1", "part,part", Count, Lines, Callers, Batch, ...]):
+%% so many carts, in batches of these sizes. A cart has so many lines, and so many callers make the first calls.
 main([Target, Client, Parts | Numbers]) ->
-    [Small, Size, Lines, Callers, Large, LargeSize | Batches] = [list_to_integer(N) || N <- Numbers],
+    [Count, Lines, Callers | Batches] = [list_to_integer(N) || N <- Numbers],
     B = list_to_atom(Target),
     put(client, list_to_atom(Client)),
     [ok = meet(Node, erlang:monotonic_time(millisecond) + ?MEET_MS) || Node <- [B, get(client)]],
     items = ets:new(items, [named_table, public, {read_concurrency, true}]),
 
-    States = fun(I) -> state(I, Size) end,
     Carts = #{new => fun(I) -> cart:new(I, Lines) end, convert => true, query => receipt, expected => fun cart:expected/1, callers => Callers},
     Unchanged = Carts#{convert := false, query := expected},
 
-    %% While large states move, the client calls small ones, which are there first.
-    Called = min(Small, 1024),
-    Mixed = Unchanged#{new := fun(I) when I =< Called -> state(I, Size); (I) -> state(I, LargeSize) end,
-                       query := digest, expected := fun item:digest/1},
-
-    Run = fun("transformed") -> [moved("transformed", Batch, B, Small, Small, Carts) || Batch <- Batches];
-             ("unchanged") -> [moved("peace", Batch, B, Small, Small, Unchanged) || Batch <- Batches];
-             ("large") -> moved("large", 1, B, Called, Called + Large, Mixed);
-             ("upgrade") -> [changed(How, Small, fill(Small, States)) || How <- [together, each]]
+    Run = fun("transformed") -> [moved("transformed", Batch, B, Count, Carts) || Batch <- Batches];
+             ("unchanged") -> [moved("peace", Batch, B, Count, Unchanged) || Batch <- Batches]
           end,
     lists:foreach(Run, string:lexemes(Parts, ",")),
     halt(0).
@@ -41,26 +31,13 @@ meet(B, Until) ->
         {pang, true} -> timer:sleep(50), meet(B, Until)
     end.
 
-%% state has the fields that a record of the benchmark has.
-state(I, Size) ->
-    Body = binary:copy(pattern(I), max(Size - 287, 16) div 16),
-    #{sum => 0, created => 1700000000000 + I, updated => 1700000000000 + 2 * I, owner => I, parent => I div 10,
-      version => I rem 7, views => I, score => -(I rem 101), ratio => I / 3, weight => I * 1.5, open => I rem 2 =:= 0,
-      hidden => false, name => <<"record ", (integer_to_binary(I))/binary>>, title => text(<<"A record like the others">>),
-      mail => <<"owner-", (integer_to_binary(I))/binary, "@example.org">>, city => text(<<"Springfield">>),
-      country => text(<<"Nowhere">>), language => text(<<"en">>), note => text(<<"made to be measured">>), body => Body}.
-
-text(Text) -> binary:copy(Text). % nothing is shared, as if it had come over a network
-
-pattern(I) -> <<(erlang:phash2(I, 1 bsl 32)):64, (erlang:phash2(-I, 1 bsl 32)):64>>.
-
 fill(Count, State) ->
     [begin Pid = item:start(State(I)), ets:insert(items, {I, Pid}), Pid end || I <- lists:seq(1, Count)].
 
-%% A client on a node of its own calls one of the first Called processes at a steady rate, each
+%% A client on a node of its own calls a random process at a steady rate, each
 %% time in a new process, so that a call that waits holds up no other. Moved processes forward.
-start_client(Called, Pids) ->
-    Client = spawn_link(get(client), ?MODULE, client, [self(), list_to_tuple(lists:sublist(Pids, Called))]),
+start_client(Pids) ->
+    Client = spawn_link(get(client), ?MODULE, client, [self(), list_to_tuple(Pids)]),
     receive {Client, started} -> Client end.
 
 client(Parent, Pids) ->
@@ -91,9 +68,9 @@ stop(Client) ->
     receive {Client, Times} -> Times end.
 
 %% moved creates and moves Count processes, reads each once and prints what it took.
-moved(Name, Batch, B, Called, Count, #{new := New, convert := Convert, expected := Expected} = Workload) ->
+moved(Name, Batch, B, Count, #{new := New, convert := Convert, expected := Expected} = Workload) ->
     Pids = fill(Count, New),
-    Client = start_client(Called, Pids),
+    Client = start_client(Pids),
     CPU = cpu(B),
     Began = us(),
     Ids = lists:seq(1, length(Pids)),
@@ -104,7 +81,7 @@ moved(Name, Batch, B, Called, Count, #{new := New, convert := Convert, expected 
     {Calls, Replies} = first_calls(Count, Workload),
     lists:foreach(fun({I, Reply}) -> Reply = Expected(New(I)) end, Replies),
     Pauses = [gen_server:call(P, pause, infinity) || P <- Pids],
-    print(Name, Batch, Wall, Wall + Calls, Spent, Times, Pauses),
+    print(Name, Wall, Wall + Calls, Spent, Times, Pauses),
     forget(Pids).
 
 %% first_calls reads every process, and returns the time that took and the replies.
@@ -132,38 +109,6 @@ batches(List, Batch, B, Convert) ->
 born(States, false) -> [item:start(State) || State <- States];
 born(States, true) -> [item:start(cart:upgrade(State)) || State <- States].
 
-%% changed changes the code of all processes in place, as a release handler does,
-%% who suspends them together, or each by itself.
-changed(How, Called, Pids) ->
-    {ok, New} = file:read_file("new/item.beam"),
-    Load = fun() -> {module, item} = code:load_binary(item, "new/item.beam", New) end,
-    Client = start_client(Called, Pids),
-    {CPU, _} = statistics(runtime),
-    Began = us(),
-    Pauses = change(How, Load, Pids),
-    Wall = us() - Began,
-    {Now, _} = statistics(runtime),
-    print(How, 1, Wall, 0, (Now - CPU) * 1000, stop(Client), Pauses),
-    forget(Pids),
-    code:purge(item),
-    {module, item} = code:load_file(item),
-    code:purge(item).
-
-change(together, Load, Pids) ->
-    Suspended = [begin At = us(), ok = sys:suspend(P, infinity), At end || P <- Pids],
-    Load(),
-    [ok = sys:change_code(P, item, undefined, [], infinity) || P <- Pids],
-    [begin ok = sys:resume(P, infinity), us() - At end || {P, At} <- lists:zip(Pids, Suspended)];
-change(each, Load, Pids) ->
-    Load(),
-    [begin
-        At = us(),
-        ok = sys:suspend(P, infinity),
-        ok = sys:change_code(P, item, undefined, [], infinity),
-        ok = sys:resume(P, infinity),
-        us() - At
-    end || P <- Pids].
-
 workers(Do, List) ->
     {One, Other} = lists:split(length(List) div ?WORKERS, List),
     Refs = [element(2, spawn_monitor(fun() -> Do(Part) end)) || Part <- [One, Other]],
@@ -177,9 +122,9 @@ forget(Pids) ->
     erlang:garbage_collect(),
     ok.
 
-print(Name, Batch, Wall, Served, CPU, Client, Pauses) ->
-    io:format("{\"name\":\"~s\",\"batch\":~b,\"wall\":~b,\"served\":~b,\"cpu\":~b,\"client\":~s,\"pause\":~s,\"calls\":~b}~n",
-              [Name, Batch, Wall, Served, CPU, quantiles(Client), quantiles(Pauses), length(Client)]).
+print(Name, Wall, Served, CPU, Client, Pauses) ->
+    io:format("{\"name\":\"~s\",\"wall\":~b,\"served\":~b,\"cpu\":~b,\"client\":~s,\"pause\":~s,\"calls\":~b}~n",
+              [Name, Wall, Served, CPU, quantiles(Client), quantiles(Pauses), length(Client)]).
 
 quantiles([]) -> "[0,0,0]";
 quantiles(Times) ->
