@@ -62,13 +62,9 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 		return err
 	}
 
-	st, ready, standby := d.join(from, hello, speaks(conn, standbyCommitVersion))
+	st, ready, standby := d.join(from, hello)
 	st.drained = func() { d.drained(hello.Shards) }
-	st.compares.Store(speaks(conn, frame.CompareVersion))
-
-	if speaks(conn, resumeVersion) {
-		st.resumable(ctx, l, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, received) })
-	}
+	st.resumable(ctx, l, func(received uint64) (net.Conn, uint64, error) { return d.await(ctx, st, l, received) })
 
 	d.mu.Lock()
 	d.served[st] = true
@@ -191,7 +187,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello f
 // join links the replicas of a session to a new stream, and returns the shards that are ready to receive. It skips
 // a shard that already has a stream for the session, or whose log does not show the session as opened by that
 // peer. An unlogged pairing needs no log entry; standby reports whether the session is such a pairing.
-func (d *Driver) join(from Peer, hello frame.HelloBody, standbyCommits bool) (st *stream, ready []segue.ShardID, standby bool) {
+func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []segue.ShardID, standby bool) {
 	st = newStream(nil, farEnd{d: d, peer: from, session: hello.Session, shards: hello.Shards})
 
 	d.mu.Lock()
@@ -212,8 +208,7 @@ func (d *Driver) join(from Peer, hello frame.HelloBody, standbyCommits bool) (st
 			if d.cfg.Switcher != nil && hello.Session > r.View().LastSession {
 				standby = true
 
-				if s.links[hello.Session] == nil &&
-					protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, standbyCommits, out) {
+				if s.links[hello.Session] == nil && protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, out) {
 					s.links[hello.Session] = st
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // Time is counted in periodic checks, so that a stall of this node, during which a confirmation may have arrived unread, counts
@@ -60,7 +61,7 @@ func (s *stream) expectConfirm(shard segue.ShardID, size int) {
 
 	w := &s.confirms
 	w.mirror = true
-	w.owed = append(w.owed, pendingConfirm{shard: shard, frame: s.pushed + 1, since: w.checks + size/(MaxRecord/confirmChecks)})
+	w.owed = append(w.owed, pendingConfirm{shard: shard, frame: s.pushed + 1, since: w.checks + size/(wire.MaxRecord/confirmChecks)})
 
 	if !w.watched {
 		w.watched = true

@@ -24,9 +24,8 @@ var (
 	errGap    = errors.New("the missing data is no longer in the retransmission buffer")
 )
 
-// resumableConn is one end of a stream's connection. If the connection breaks and both ends support resumption, a
-// new connection replaces it and retransmits the lost bytes. The reader and the writer see only a delay. See
-// docs/internals/wire.md.
+// resumableConn is one end of a stream's connection. If the connection breaks, a new one replaces it and retransmits
+// the lost bytes. The reader and the writer see only a delay. See docs/internals/wire.md.
 //
 // One goroutine reads and one writes.
 type resumableConn struct {
@@ -35,14 +34,13 @@ type resumableConn struct {
 	heard      time.Time     // when the reader last extended its deadline
 	over       chan struct{} // closed when the stream ends
 	offerReady chan struct{} // signals that offered was set
-	positions  bool          // the peer reads positions; see [frame.PositionVersion]
 
 	// The first read after an answer to the source waits for a round trip, which may exceed silence. At the target, greeting is
 	// the limit for that read, and greeted is set until it has returned. Only the reader uses them.
 	greeting time.Duration
 	greeted  bool
 
-	// If renew is nil, the stream cannot resume. The reader calls it. Both renew and session are set before the writer starts.
+	// The reader calls renew, which is nil until the session is greeted. Both renew and session are set before the writer starts.
 	renew   renewal
 	renewed func() // wakes the writer to retransmit the lost bytes
 	session segue.SessionID
@@ -67,7 +65,6 @@ func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
 	l := &resumableConn{
 		conn:       conn,
 		silence:    silence,
-		positions:  speaks(conn, frame.PositionVersion),
 		over:       make(chan struct{}),
 		offerReady: make(chan struct{}, 1),
 		sent:       retransmit.Buffer{Limit: retransmit.DefaultLimit},
@@ -87,7 +84,7 @@ func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 		switch {
 		case err != nil:
 			return 0, nil, err
-		case t == wire.Ping && len(payload) > 0:
+		case t == wire.Ping:
 			b, err := frame.DecodeBody[frame.PingBody](t, payload)
 			if err == nil {
 				err = l.confirmed(b.Received)
@@ -96,7 +93,6 @@ func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 			if err != nil {
 				return 0, nil, err
 			}
-		case t == wire.Ping:
 		case t == wire.Resume:
 			b, err := frame.DecodeBody[frame.ResumeBody](t, payload)
 			if err != nil {
@@ -165,19 +161,9 @@ func (l *resumableConn) reroute() {
 	}
 }
 
-// ping returns a keepalive frame. On a resumable stream, it also acknowledges the received bytes.
+// ping returns a keepalive frame, which also acknowledges the received bytes.
 func (l *resumableConn) ping() []byte {
-	var (
-		b   []byte
-		err error
-	)
-
-	if l.renew == nil {
-		b, err = wire.AppendFrame(nil, wire.Ping, nil)
-	} else {
-		b, err = frame.AppendBody(nil, wire.Ping, &frame.PingBody{Received: l.received.Load()})
-	}
-
+	b, err := frame.AppendBody(nil, wire.Ping, &frame.PingBody{Received: l.received.Load()})
 	if err != nil {
 		panic(err) // encoding a ping cannot fail
 	}
@@ -275,10 +261,6 @@ func (l *resumableConn) flush() error {
 
 		if l.conn == conn { // otherwise resume sets next to the peer's position
 			l.next += uint64(len(rest))
-		}
-
-		if l.renew == nil {
-			l.sent.Discard(l.next)
 		}
 
 		l.mu.Unlock()

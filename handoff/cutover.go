@@ -255,7 +255,7 @@ func (x *session) next() bool {
 			x.mu.Unlock() // Inspect takes the shard's lock, which must not be taken while x.mu is held
 			x.d.Inspect(x.queue.shard, func(r *Replica) {
 				x.queue.remaining = r.Unlocal()
-				x.queue.packable = x.supports.blocks && protocol.Packs(r)
+				x.queue.packable = x.d.cfg.Packer != nil && protocol.Packs(r)
 
 				if paced {
 					x.joinGroup(r)

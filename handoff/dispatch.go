@@ -140,10 +140,6 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 		return // the stream has ended, and the waiting callers were notified
 	}
 
-	if comparesCopies(e.Frame) && !l.compares.Load() {
-		return
-	}
-
 	if e.Frame.Kind == FrameFlip && l.source != nil {
 		l.source.recordSent(e.Frame.Process, len(e.Frame.Record.Bytes))
 	}

@@ -46,7 +46,6 @@ func TestSessionsInBothDirections(t *testing.T) {
 
 		half(nodeA, nodeB)
 
-		c.version = resumeVersion
 		f := &fraying{r: rand.New(rand.NewPCG(1, 0)), most: 6000}
 
 		for _, n := range c.nodes {

@@ -119,7 +119,6 @@ func TestStreamIsResumedAtEveryByte(t *testing.T) {
 	for seed := range uint64(8) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, inMemory(), nil)
-			c.version = resumeVersion
 			f := &fraying{r: rand.New(rand.NewPCG(seed, 0)), most: 2000} // less than one batch
 			c.nodes[nodeA].wrap = f.wrap
 
@@ -148,7 +147,6 @@ func TestStreamIsResumedAtEveryByte(t *testing.T) {
 // Streams also resume during a bake: the mirrors remain, and a rollback transfers no state.
 func TestBakeGoesOnOverBrokenStreams(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
-		c.version = resumeVersion
 		f := &fraying{r: rand.New(rand.NewPCG(1, 0)), most: 20000}
 
 		for _, n := range c.nodes {
@@ -197,7 +195,6 @@ func TestStreamIsNotResumed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in(t, nil, func(c *testCluster) {
-				c.version = resumeVersion
 
 				var first net.Conn
 
@@ -235,7 +232,6 @@ func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in(t, blameless, func(c *testCluster) {
-				c.version = resumeVersion
 
 				procs := addresses(20)
 				k := newClient(c, 1)
@@ -266,7 +262,6 @@ func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
 
 func TestConnectionsThatCarryNothingEndAMirrorAtLast(t *testing.T) {
 	in(t, blameless, func(c *testCluster) {
-		c.version = resumeVersion
 
 		var first atomic.Pointer[net.Conn]
 
@@ -304,7 +299,6 @@ func TestSourceReconnectsToATargetThatCommitsBeforeTheAbort(t *testing.T) {
 			return nil
 		}
 	}, func(c *testCluster) {
-		c.version = resumeVersion
 		c.bake, c.mute = true, ownership.TypeCommit
 		source := c.nodes[nodeA]
 

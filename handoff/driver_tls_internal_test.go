@@ -148,7 +148,7 @@ func overTLS(t *testing.T) (on network, cut []*scissors) {
 
 		tr, err := transport.New(transport.Config{
 			Bind: "127.0.0.1:0", Identity: id, Protocols: []string{transport.Handoff},
-			Intro:   func() transport.Intro { return transport.Intro{Node: nodeID(x), ProtoMin: 1, ProtoMax: resumeVersion} },
+			Intro:   func() transport.Intro { return transport.Intro{Node: nodeID(x), ProtoMin: 1, ProtoMax: 1} },
 			Resolve: func(segue.NodeID) (string, bool) { return cut[1-x].ln.Addr().String(), true },
 		})
 		if err != nil {

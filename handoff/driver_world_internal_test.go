@@ -29,27 +29,6 @@ type testCluster struct {
 	mute      ownership.Type          // if set, proposals of this type are never decided
 	hidesOpen bool                    // the proposer of Open does not learn its outcome
 	bake      bool                    // sessions leave a mirror behind
-	version   uint32                  // if set, the protocol version that connections report
-}
-
-// versioned is a connection that reports a protocol version.
-type versioned struct {
-	net.Conn
-
-	version uint32
-}
-
-func (v versioned) Version() uint32 { return v.version }
-
-func (c *testCluster) speaks(conn net.Conn) net.Conn {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if c.version == 0 {
-		return conn
-	}
-
-	return versioned{conn, c.version}
 }
 
 // testNode is one node of a cluster.
@@ -164,7 +143,7 @@ func (n *testNode) start() {
 				stop := context.AfterFunc(ctx, func() { conn.Close() })
 				defer stop()
 
-				n.driver.Serve(ctx, n.c.speaks(conn), nodeID(1-n.x))
+				n.driver.Serve(ctx, conn, nodeID(1-n.x))
 			})
 		}
 	})
@@ -209,7 +188,7 @@ func (n *testNode) dialPeer(ctx context.Context, node segue.NodeID) (net.Conn, e
 				conn = n.wrap(conn)
 			}
 
-			return n.c.speaks(conn), nil
+			return conn, nil
 		}
 	}
 

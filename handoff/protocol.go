@@ -105,10 +105,6 @@ func FreePiece(b []byte) { record.FreePiece(b) }
 // FreeRecord recycles the buffer of a record that is no longer referenced.
 func FreeRecord(b []byte) { record.FreeRecord(b) }
 
-// MaxRecord is the largest record that [Record.Seal] makes and that a node of Segue 0.1.0
-// accepts, in bytes.
-const MaxRecord = record.MaxRecord
-
 // MinPatched is the size of a record from which only its changes are sent or stored, in bytes.
 const MinPatched = record.MinPatched
 
@@ -211,13 +207,6 @@ const MessageReset = record.MessageReset
 
 // A Request asks a process for one turn. See [record.Request].
 type Request = record.Request
-
-// TraceVersion is the first protocol version whose requests carry Trace, the caller's span context.
-const TraceVersion = record.TraceVersion
-
-// CallersVersion is the first protocol version whose requests carry Callers, the processes whose handlers wait for
-// the reply.
-const CallersVersion = record.CallersVersion
 
 // A Reply is the outcome of a turn. See [record.Reply].
 type Reply = record.Reply

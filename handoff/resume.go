@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// The first protocol version in which a stream can continue on a new connection.
-	resumeVersion = 2
 	// The time between two tries to resume a stream.
 	redialPause = 10 * time.Millisecond
 	// The number of consecutive connections that may break without carrying any data, unless a mirror depends on the stream.
@@ -30,13 +28,6 @@ var (
 	errNoProgress = errors.New("the connection keeps failing")
 	errDeserted   = errors.New("the source did not reconnect")
 )
-
-// speaks reports whether the negotiated protocol version of a connection is at least version.
-func speaks(conn net.Conn, version uint32) bool {
-	c, ok := conn.(interface{ Version() uint32 })
-
-	return ok && c.Version() >= version
-}
 
 // A renewal replaces the broken connection of a stream. It takes the number of bytes received, and returns a new connection and
 // the number of bytes that the peer has received.
@@ -242,11 +233,11 @@ func (d *Driver) connOf(peer segue.NodeID, id segue.SessionID) *resumableConn {
 }
 
 // take queues a connection to replace the current one, which the source has abandoned. It reports false if the
-// stream has ended or cannot resume.
+// stream has ended.
 func (l *resumableConn) take(o *resumeOffer) bool {
 	l.mu.Lock()
 
-	if l.err != nil || l.renew == nil {
+	if l.err != nil {
 		l.mu.Unlock()
 
 		return false

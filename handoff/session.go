@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
-	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -31,8 +30,7 @@ type session struct {
 	stream *stream
 	wake   chan struct{} // signals a change of the fields below
 	// unpaced is set if speed was requested at the cost of call latency.
-	unpaced  bool
-	supports capabilities
+	unpaced bool
 
 	standby     bool        // the pairing replaces a mirror, and stays unlogged until its copy is complete
 	unretryable atomic.Bool // the session failed in a way that a retry with the same standby would repeat
@@ -56,14 +54,6 @@ type session struct {
 	pace        pacer
 	blocks      blockState
 	copies      []*precopy // large processes that are sent in chunks, in sending order
-}
-
-// capabilities are the optional parts of the protocol that both ends of a session support.
-type capabilities struct {
-	// Fields of a [Request]; set before the stream's writer starts.
-	trace, callers, digest bool
-
-	blocks bool // set before the first cutover
 }
 
 // inFlight is a process that was frozen here and that the target has not confirmed yet.
@@ -324,10 +314,6 @@ func (x *session) welcomed(ctx context.Context, w frame.WelcomeBody, shards []se
 func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	d := x.d
 	l.silence, l.heard = d.cfg.Silence, time.Time{}
-	takesIDs, extended := speaks(l.conn, frame.IDLogVersion), speaks(l.conn, frame.ExtendedBlockVersion)
-	takesIdle := speaks(l.conn, frame.IdleVersion)
-	x.supports.blocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
-	x.stream.compares.Store(speaks(l.conn, frame.CompareVersion))
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
 		return errClosed // the driver is stopping
@@ -336,16 +322,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	for _, shard := range w.Shards {
 		if slices.Contains(x.shards, shard) {
 			f := Frame{Kind: FrameWelcome, Session: x.id, Shard: shard, Index: w.Index}
-			d.with(shard, func(r *Replica, at Moment, out *Effects) {
-				if r.Session().ID == x.id {
-					protocol.SetIDLogSupport(r, takesIDs)
-					protocol.SetExtendedBlocks(r, extended)
-					protocol.SetIdleSupport(r, takesIdle)
-					protocol.SetCompareSupport(r, x.stream.compares.Load())
-				}
-
-				r.Frame(&f, at, out)
-			})
+			d.with(shard, func(r *Replica, at Moment, out *Effects) { r.Frame(&f, at, out) })
 		}
 	}
 
@@ -354,12 +331,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 
 // carry runs the stream's reader and writer until the stream ends.
 func (x *session) carry(ctx context.Context, l *resumableConn) {
-	x.supports.trace, x.supports.callers = speaks(l.conn, TraceVersion), speaks(l.conn, CallersVersion)
-	x.supports.digest = speaks(l.conn, record.DigestVersion)
-
-	if speaks(l.conn, resumeVersion) {
-		x.stream.resumable(ctx, l, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
-	}
+	x.stream.resumable(ctx, l, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
 
 	var writer sync.WaitGroup
 	defer writer.Wait()

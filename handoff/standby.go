@@ -41,10 +41,7 @@ const maxStandbyAttempts = 4
 // forgetStandbyAfter is the time without an attempt after which the failures with a standby no longer count.
 const forgetStandbyAfter = 2 * time.Minute
 
-// standbyCommitVersion is the first protocol version whose owners expect that a standby may commit its pairing.
-const standbyCommitVersion = 9
-
-var errNoStandby = errors.New("the target runs a version of Segue that cannot be a standby")
+var errNoStandby = errors.New("the target cannot be a standby")
 
 // MayAdopt reports whether this node is a standby with a complete copy of a shard, although the log does not list
 // it as the mirror yet. The leader must not declare such a shard lost.

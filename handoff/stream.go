@@ -11,7 +11,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 const (
@@ -33,14 +32,12 @@ var (
 type stream struct {
 	source *session // at the source; nil at the target
 	far    farEnd
-	line   atomic.Pointer[resumableConn] // nil unless the stream is connected and can resume
+	line   atomic.Pointer[resumableConn] // nil until the stream is connected
 	ready  chan struct{}                 // wakes the writer when a frame is queued or the stream has ended
 	// drained is called by the writer when the stream is not full any more, if set.
 	drained func()
 	// forwarded counts the bytes of unanswered forwarded requests, at the source.
 	forwarded atomic.Int64
-	// compares is set once the peer is known to speak [frame.CompareVersion].
-	compares atomic.Bool
 	// written counts the frames that the connection has taken.
 	written atomic.Uint64
 
@@ -200,7 +197,6 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 	var (
 		buf   []byte
 		spare []*Frame
-		idle  bool
 	)
 
 	for {
@@ -208,12 +204,6 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 		case <-s.ready:
 			runtime.Gosched() // let other senders queue their frames, so that one write carries all
 		case <-ping.C:
-			if !idle && l.renew == nil {
-				idle = true // the stream has written since the last tick, so no keepalive is needed yet
-
-				continue
-			}
-
 			s.sendRaw(l.ping())
 		case <-ctx.Done():
 			s.fail(context.Cause(ctx))
@@ -230,7 +220,9 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 			s.drained()
 		}
 
-		s.adapt(l, list)
+		if s.source != nil {
+			s.source.adapt(list)
+		}
 
 		buf = append(buf[:0], raw...)
 
@@ -243,24 +235,10 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 
 		s.written.Store(s.taken)
 
-		idle = false
 		spare = recycle(list)
 
 		if cap(buf) > 1<<20 {
 			buf = nil
-		}
-	}
-}
-
-// adapt clears the fields of frames that the peer's protocol version cannot read.
-func (s *stream) adapt(l *resumableConn, list []*Frame) {
-	if s.source != nil {
-		s.source.adapt(list)
-	}
-
-	if !l.positions {
-		for _, f := range list {
-			f.Position = coverage.Position{}
 		}
 	}
 }
@@ -288,18 +266,6 @@ func (x *session) adapt(list []*Frame) {
 	for _, f := range list {
 		if f.Kind == FrameForward {
 			x.d.cfg.Host.Adapt(x.to, f.Process, &f.Request.Body)
-
-			if !x.supports.digest {
-				f.Request.Digest = 0
-			}
-
-			if !x.supports.callers {
-				f.Request.Callers = ""
-			}
-
-			if !x.supports.trace {
-				f.Request.Trace = ""
-			}
 		}
 	}
 }

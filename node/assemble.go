@@ -43,7 +43,7 @@ func (n *Node) open(shared *core.Config) error {
 func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
 	checkpoints, err := checkpoint.Open(n.cfg.DataDir, n.cluster.ID(), n.log)
 	if err == nil {
-		checkpoints.Guard(n.cluster.GuardDataDir)
+		checkpoints.Guard(func() error { return n.cluster.GuardDataDir(true) })
 	}
 
 	// The siblings are checked before the store creates a file that would count as state.

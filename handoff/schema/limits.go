@@ -12,11 +12,9 @@ import (
 // Limits bound each encoded or decoded value of a kind, in every version. Zero fields use
 // their defaults.
 //
-// A node applies them to messages and replies. It also applies them to state that it sends to a node of Segue
-// 0.1.0, because that version enforces them on state too. All other state has the limits of [Kind.ForTransfer].
+// A node applies them to messages and replies. State has the limits of [Kind.ForTransfer].
 type Limits struct {
-	// Bytes is the size of an encoded value. Default 8 MiB. For a state that is sent in chunks (see package
-	// section), the limits apply to each chunk.
+	// Bytes is the size of an encoded value. Default 8 MiB.
 	Bytes int
 	// Depth is the nesting depth of lists, maps and structs. Default and maximum 64.
 	Depth int

@@ -86,8 +86,7 @@ func timeIn(v reflect.Value) time.Time {
 	return t
 }
 
-// time writes t, and keeps its zone only in application values. Protocol messages must stay readable for Segue
-// 0.1.0, which cannot decode zones.
+// time writes t, and keeps its zone only in application values. The format of protocol messages has no zones.
 func (e *encoder) time(t time.Time) error {
 	if !e.anyText || inUTC(t) {
 		return e.lib.EncodeTime(t)

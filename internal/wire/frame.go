@@ -15,7 +15,7 @@ const (
 	// MaxBulkFrame is the largest payload of one frame of a bulk type: a type that can carry application data, and
 	// whose longer payloads are split into fragments. See [FrameType.Bulk].
 	MaxBulkFrame = 1 << 20
-	// MaxRecord is the largest message, and the largest record that Segue 0.1.0 accepts.
+	// MaxRecord is the largest message, and the largest record that is sent or stored as a patch.
 	MaxRecord = 8 << 20
 	// MaxEnvelope is the allowance for the metadata around the state in a payload.
 	MaxEnvelope = 64 << 10

@@ -75,8 +75,7 @@ func TransferLimits() Limits {
 	}
 }
 
-// StateLimits returns the default limits. Segue 0.1.0 accepts only states within them, whereas this version
-// applies [TransferLimits] to states.
+// StateLimits returns the default limits. The states of processes have [TransferLimits] instead.
 func StateLimits() Limits {
 	return Limits{
 		Bytes: DefaultBytes, Depth: MaxDepth, Elements: DefaultElements, Values: DefaultValues, Key: DefaultKey,

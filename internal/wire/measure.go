@@ -28,7 +28,7 @@ func Check(v any, budget int) error {
 	}
 
 	if !p.recursive {
-		if size, _ := Weigh(v, checkSample); size < MaxState/4 {
+		if Weigh(v, checkSample) < MaxState/4 {
 			return nil
 		}
 	}

@@ -7,43 +7,33 @@ import (
 
 // Weigh estimates the encoded size of the value that v points to, excluding the entries of containers. It samples
 // up to the given number of values and extrapolates to the rest. The size is 0 for a type that cannot be encoded.
-// Long reports whether a sampled list or map has more than [DefaultElements] entries.
-func Weigh(v any, most int) (size int, long bool) { return weigh(v, scales{left: most}) }
+func Weigh(v any, most int) int { return weigh(v, scales{left: most}) }
 
 // WeighAll is like [Weigh], but includes the entries of containers.
-func WeighAll(v any, most int) int {
-	size, _ := weigh(v, scales{left: most, containers: true})
-
-	return size
-}
+func WeighAll(v any, most int) int { return weigh(v, scales{left: most, containers: true}) }
 
 // Footprint estimates the heap memory of the value that v points to. It samples like [WeighAll].
 func Footprint(v any, most int) int {
-	size, _ := weigh(v, scales{left: most, containers: true, heap: true})
-
-	return size
+	return weigh(v, scales{left: most, containers: true, heap: true})
 }
 
-func weigh(v any, s scales) (size int, long bool) {
+func weigh(v any, s scales) int {
 	t := reflect.TypeOf(v)
 	if t == nil || t.Kind() != reflect.Pointer {
-		return 0, false
+		return 0
 	}
 
 	p, err := planOf(t.Elem())
 	if err != nil || reflect.ValueOf(v).IsNil() {
-		return 0, false
+		return 0
 	}
 
-	size = s.value(p, reflect.ValueOf(v).Elem())
-
-	return size, s.long
+	return s.value(p, reflect.ValueOf(v).Elem())
 }
 
 // A scales estimates encoded sizes until its budget of sampled values is spent.
 type scales struct {
 	left       int
-	long       bool
 	containers bool // include the entries of containers
 	heap       bool // add the allocations that hold the values in memory
 }
@@ -123,7 +113,6 @@ func (s *scales) value(p *plan, v reflect.Value) int {
 }
 
 func (s *scales) list(p *plan, v reflect.Value) int {
-	s.long = s.long || v.Len() > DefaultElements
 	n := 0
 	seen := 0
 	least := s.left / 2 // reserve half the budget for the values after the list
@@ -136,7 +125,6 @@ func (s *scales) list(p *plan, v reflect.Value) int {
 }
 
 func (s *scales) mapping(p *plan, v reflect.Value) int {
-	s.long = s.long || v.Len() > DefaultElements
 	n := 0
 	seen := 0
 	least := s.left / 2

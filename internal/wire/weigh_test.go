@@ -37,7 +37,7 @@ func TestWeigh(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got, _ := wire.Weigh(v, 1000); got < len(b)*8/10 || got > len(b)*12/10+8 {
+		if got := wire.Weigh(v, 1000); got < len(b)*8/10 || got > len(b)*12/10+8 {
 			t.Errorf("Weigh(a %T of %d bytes) = %d", v, len(b), got)
 		}
 	}
@@ -52,7 +52,7 @@ func TestWeighEndless(t *testing.T) {
 	r := &ring{}
 	r.Left, r.Right = r, r
 
-	if got, _ := wire.Weigh(r, 1000); got < 1000 {
+	if got := wire.Weigh(r, 1000); got < 1000 {
 		t.Errorf("Weigh(a ring) = %d, want more than 1000 values", got)
 	}
 }
@@ -61,7 +61,7 @@ func TestWeighNothing(t *testing.T) {
 	t.Parallel()
 
 	for _, v := range []any{nil, 7, (*point)(nil), new(error)} {
-		if got, _ := wire.Weigh(v, 1000); got != 0 {
+		if got := wire.Weigh(v, 1000); got != 0 {
 			t.Errorf("Weigh(%T) = %d, want 0", v, got)
 		}
 	}

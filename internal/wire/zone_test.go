@@ -57,7 +57,7 @@ func TestDistinctZonesAreBounded(t *testing.T) {
 	}
 }
 
-// FuzzZones: zones survive decoding and splitting, and stripping gives the bytes of 0.1.0.
+// FuzzZones: zones survive decoding, and stripping gives the bytes of the times in UTC.
 func FuzzZones(f *testing.F) {
 	f.Add(zonedTimes(f), []byte("\x00\x00\x0e\x10CET\x00Europe/Berlin"))
 
@@ -76,8 +76,8 @@ func FuzzZones(f *testing.F) {
 		}
 
 		b, err := wire.AppendState(nil, times)
-		if utc, zones := wire.SplitZones(b); err != nil || !bytes.Equal(utc, marshal(t, times)) || !bytes.Equal(zones.Join(utc), b) {
-			t.Fatalf("%x split into %x and %v, %v", b, utc, zones, err)
+		if utc := wire.StripZones(b); err != nil || !bytes.Equal(utc, marshal(t, times)) {
+			t.Fatalf("%x stripped to %x, %v", b, utc, err)
 		}
 	})
 }

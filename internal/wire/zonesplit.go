@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Zones holds the time zones that were removed from one encoded value. It is part of the wire format.
+// Zones holds the time zones that were removed from one encoded value. It is part of the stored format.
 type Zones struct {
 	Distinct [][]byte `msgpack:"z"` // the distinct encoded zones; an empty element means UTC
 	Times    []int    `msgpack:"t"` // for each time in the value, an index into Distinct
 }
 
-// StripZones returns the encoded value b with all times in UTC, the only form that Segue 0.1.0
-// reads. The result is shorter than b, or b itself if it has no zones or is malformed.
+// StripZones returns the encoded value b with all times in UTC. The result is shorter than b, or b itself if it
+// has no zones or is malformed.
 func StripZones(b []byte) []byte {
 	if !MayHaveZones(b) {
 		return b
@@ -21,29 +21,7 @@ func StripZones(b []byte) []byte {
 	return rezone(b, func([]byte) []byte { return nil })
 }
 
-// SplitZones is [StripZones] that also returns what it removed.
-func SplitZones(b []byte) (utc []byte, z Zones) {
-	if !MayHaveZones(b) {
-		return b, z
-	}
-
-	known := map[string]int{}
-	utc = rezone(b, func(zone []byte) []byte {
-		i, ok := known[string(zone)]
-		if !ok {
-			i = len(z.Distinct)
-			known[string(zone)], z.Distinct = i, append(z.Distinct, zone)
-		}
-
-		z.Times = append(z.Times, i)
-
-		return nil
-	})
-
-	return utc, z
-}
-
-// Join reverses [SplitZones]. It returns utc itself if a zone is malformed.
+// Join puts the zones back into the value from which they were removed. It returns utc itself if a zone is malformed.
 func (z Zones) Join(utc []byte) []byte {
 	n := -1
 

@@ -14,14 +14,6 @@ import (
 // remain available, the target converts and checks the copies, and one frame then cuts over
 // those that have run no turn since. See docs/internals/blocks.md.
 
-// Protocol versions.
-const (
-	BlockVersion = 5 // the first version that has blocks
-	// ExtendedBlockVersion is the first version whose block members have [record.Extras], such as timers, and that
-	// allows blocks for shards with a store or a mirror.
-	ExtendedBlockVersion = 6
-)
-
 // MaxBlockMembers limits the processes of one block.
 const MaxBlockMembers = 512
 
@@ -34,7 +26,6 @@ type Block struct {
 	Schema      uint32
 	Fingerprint [8]byte
 	Keys        []string
-	Extended    bool // the members have a field for their extras
 	Swap        bool // the target is the shard's mirror and has the states, so none are sent
 
 	// Except holds ascending positions in Keys: of the members that the target rejected in
@@ -69,8 +60,7 @@ type Contents struct {
 }
 
 // A Member is one process of a block. It is encoded as its version, followed by the state, the
-// residue, the reply table and, if its block is extended, the extras, each with its length in
-// front. All numbers are varints.
+// residue, the reply table and the extras, each with its length in front. All numbers are varints.
 type Member struct {
 	Ver     uint64
 	State   []byte
@@ -79,20 +69,11 @@ type Member struct {
 	Extras  []byte // see [record.AppendExtras]
 }
 
-// fieldCount returns the number of fields that follow the version of a member.
-func fieldCount(extended bool) int {
-	if extended {
-		return 4
-	}
-
-	return 3
-}
-
 // Append appends the encoding of m to data.
-func (m *Member) Append(data []byte, extended bool) []byte {
+func (m *Member) Append(data []byte) []byte {
 	data = binary.AppendUvarint(data, m.Ver)
 
-	for _, field := range [][]byte{m.State, m.Residue, m.Table, m.Extras}[:fieldCount(extended)] {
+	for _, field := range [][]byte{m.State, m.Residue, m.Table, m.Extras} {
 		data = append(binary.AppendUvarint(data, uint64(len(field))), field...)
 	}
 
@@ -101,13 +82,13 @@ func (m *Member) Append(data []byte, extended bool) []byte {
 
 // NextMember decodes the first member of data without copying it. It returns the member's
 // encoded size, or 0 if it is truncated.
-func NextMember(data []byte, extended bool) (m Member, size int) {
+func NextMember(data []byte) (m Member, size int) {
 	m.Ver, size = binary.Uvarint(data)
 	if size <= 0 {
 		return Member{}, 0
 	}
 
-	for _, field := range []*[]byte{&m.State, &m.Residue, &m.Table, &m.Extras}[:fieldCount(extended)] {
+	for _, field := range []*[]byte{&m.State, &m.Residue, &m.Table, &m.Extras} {
 		length, n := binary.Uvarint(data[size:])
 		if n <= 0 || length > uint64(len(data)-size-n) {
 			return Member{}, 0
@@ -138,8 +119,11 @@ type (
 		Fingerprint [8]byte         `msgpack:"f"`
 		Keys        []string        `msgpack:"n"`
 		Members     []byte          `msgpack:"r"`
-		Extended    bool            `msgpack:"e,omitempty"`
-		Swap        bool            `msgpack:"m,omitempty"`
+		// Extended is always set.
+		//
+		// Kept for 0.7.0: without it, that release decodes members that have no extras.
+		Extended bool `msgpack:"e,omitempty"`
+		Swap     bool `msgpack:"m,omitempty"`
 	}
 	blockStepBody struct {
 		Session segue.SessionID `msgpack:"s"`
@@ -169,7 +153,6 @@ func decodeBlock(payload []byte, now int64) (Frame, error) {
 			Schema:      b.Schema,
 			Fingerprint: b.Fingerprint,
 			Keys:        b.Keys,
-			Extended:    b.Extended,
 			Swap:        b.Swap,
 		},
 	}, nil
@@ -187,7 +170,7 @@ func (b *blockBody) validate() error {
 			return fmt.Errorf("block %d: %w", b.ID, err)
 		}
 
-		_, size := NextMember(rest, b.Extended)
+		_, size := NextMember(rest)
 		if size == 0 {
 			return fmt.Errorf("block %d: the member %q is truncated: %w", b.ID, key, segue.ErrBadRequest)
 		}

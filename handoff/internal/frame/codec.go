@@ -56,7 +56,7 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 		return AppendBody(dst, t, &pieceBody{f.Session, f.Shard, p, f.Record.Bytes, f.IDs})
 	case KindBlock:
 		return AppendBody(dst, t, &blockBody{
-			f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes, b.Extended, b.Swap,
+			f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes, true, b.Swap,
 		})
 	case KindChecked, KindTake, KindTaken:
 		return AppendBody(dst, t, &blockStepBody{f.Session, f.Shard, b.ID, b.Except, f.Hash})

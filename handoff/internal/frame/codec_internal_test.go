@@ -32,7 +32,7 @@ func exampleMembers(tb testing.TB, entries []record.Entry) []byte {
 	first := Member{Ver: 7, State: []byte{0x80}, Residue: []byte{1, 2}, Table: table}
 	second := Member{Ver: 300, State: []byte{0x81, 0xa1, 'a', 1}}
 
-	return second.Append(first.Append(nil, false), false)
+	return second.Append(first.Append(nil))
 }
 
 const codecNow = int64(time.Hour)
@@ -157,6 +157,8 @@ func TestFramesAreGolden(t *testing.T) {
 				name += "-traced"
 			case want.Position.Known():
 				name += "-position"
+			case want.Kind == KindBlock:
+				name += "-members"
 			}
 
 			wiretest.Golden(t, name, b)
@@ -290,8 +292,8 @@ func TestHostileFrames(t *testing.T) {
 		"a long array":         {wire.Roster, []byte("\x84\xa1s\x01\xa1h\x01\xa1m\xc2\xa1n\xdd\xff\xff\xff\xff")},
 		"an update of nothing": {wire.Mir, encode(&mirrorBody{Process: "donor/1"})},
 		"a truncated member":   {wire.Block, encode(&blockBody{Kind: "donor", Keys: []string{"1"}, Members: []byte{1, 9, 0, 0}})},
-		"a member too many":    {wire.Block, encode(&blockBody{Kind: "donor", Members: []byte{1, 0, 0, 0}})},
-		"a member without key": {wire.Block, encode(&blockBody{Kind: "donor", Keys: []string{""}, Members: []byte{1, 0, 0, 0}})},
+		"a member too many":    {wire.Block, encode(&blockBody{Kind: "donor", Members: []byte{1, 0, 0, 0, 0}})},
+		"a member without key": {wire.Block, encode(&blockBody{Kind: "donor", Keys: []string{""}, Members: []byte{1, 0, 0, 0, 0}})},
 		"something behind":     {wire.Close, append(encode(&closeBody{}), 0)},
 	} {
 		if got, err := Decode(f.typ, f.payload, 0); err == nil {
@@ -308,7 +310,7 @@ func TestLargestRecordFitsAFlip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.State = make([]byte, record.MaxRecord-len(small.Bytes)-4) // the head of the state grows by 4 bytes
+	r.State = make([]byte, wire.MaxRecord-len(small.Bytes)-4) // the head of the state grows by 4 bytes
 
 	full, err := r.Seal(nil, 0)
 	if err != nil {
@@ -342,10 +344,10 @@ func TestExtendedBlocksAreGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	members := (&Member{Ver: 7, State: []byte{0x80}, Extras: extras}).Append(nil, true)
+	members := (&Member{Ver: 7, State: []byte{0x80}, Extras: extras}).Append(nil)
 	wiretest.Message(t, "block-extended", &blockBody{Session: 1, ID: 2, Kind: "a", Keys: []string{"b"}, Members: members, Extended: true, Swap: true})
 
-	m, _ := NextMember(members, true)
+	m, _ := NextMember(members)
 	if got, err := m.Contents(); err != nil || !cmp.Equal(got.Extras, want) {
 		t.Errorf("the extras are %+v, %v; want %+v", got.Extras, err, want)
 	}

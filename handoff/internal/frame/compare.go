@@ -6,9 +6,6 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// CompareVersion is the first protocol version with the frames COMPARE and COMPARED.
-const CompareVersion = 9
-
 // A Comparison has the versions that the two ends of a stream hold.
 type Comparison struct {
 	Owner coverage.Versions // the owner's versions when it sent COMPARE; zero in a handoff

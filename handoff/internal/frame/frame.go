@@ -168,12 +168,3 @@ func Free(f *Frame) {
 	*f = Frame{}
 	frames.Put(f)
 }
-
-// IDLogVersion is the first protocol version whose PIECE frames can carry request IDs.
-const IDLogVersion = 4
-
-// IdleVersion is the first protocol version whose cutovers carry idle times.
-const IdleVersion = 8
-
-// PositionVersion is the first protocol version whose frames carry positions.
-const PositionVersion = 9

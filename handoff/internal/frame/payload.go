@@ -26,8 +26,7 @@ type (
 		Index    uint64          `msgpack:"x"` // the target's applied log index
 		Manifest []byte          `msgpack:"m"` // of the target
 		Refused  string          `msgpack:"r"` // why the target refuses the session, or ""
-		// Standby is set if the target accepts an unlogged pairing. Segue 0.1.0 never asks for one, and so never
-		// receives this field.
+		// Standby is set if the target accepts an unlogged pairing.
 		Standby bool `msgpack:"b,omitempty"`
 	}
 	rosterBody struct {
@@ -36,7 +35,7 @@ type (
 		Names   []string        `msgpack:"n"`
 		More    bool            `msgpack:"m"` // another part follows
 		Passive []passiveBody   `msgpack:"p,omitempty"`
-		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position; from PositionVersion on
+		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position
 		Writes  uint64          `msgpack:"w,omitempty"`
 	}
 	passiveBody struct {
@@ -50,7 +49,7 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
 		Record  []byte          `msgpack:"r"`
-		Idle    time.Duration   `msgpack:"u,omitempty"` // from IdleVersion on
+		Idle    time.Duration   `msgpack:"u,omitempty"`
 	}
 	activeBody struct {
 		Session segue.SessionID `msgpack:"s"`
@@ -84,7 +83,7 @@ type (
 		Reply   record.Reply    `msgpack:"a"`
 		Record  []byte          `msgpack:"r"` // empty for a read and a duplicate
 		Base    uint64          `msgpack:"b,omitempty"`
-		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position; from PositionVersion on
+		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position
 		Writes  uint64          `msgpack:"w,omitempty"`
 	}
 	mirrorBody struct {
@@ -98,7 +97,7 @@ type (
 		Reply   record.Reply    `msgpack:"a"`
 		Record  []byte          `msgpack:"r"`
 		Base    uint64          `msgpack:"b,omitempty"`
-		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position; from PositionVersion on
+		Epoch   segue.Epoch     `msgpack:"g,omitempty"` // with Writes, the position
 		Writes  uint64          `msgpack:"w,omitempty"`
 	}
 	// The payload of DEATH, SWAPBACK and CONFIRM.
@@ -107,7 +106,7 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"` // empty in the CONFIRM that acknowledges a CLOSE frame
 		Ver     uint64          `msgpack:"v"`
-		Idle    time.Duration   `msgpack:"u,omitempty"` // in SWAPBACK, from IdleVersion on
+		Idle    time.Duration   `msgpack:"u,omitempty"` // in SWAPBACK
 	}
 	finalBody struct {
 		Session segue.SessionID `msgpack:"s"`
@@ -132,7 +131,7 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
 		Piece   []byte          `msgpack:"r"`
-		IDs     []byte          `msgpack:"i,omitempty"` // from IDLogVersion on
+		IDs     []byte          `msgpack:"i,omitempty"`
 	}
 	closeBody struct {
 		Session segue.SessionID `msgpack:"s"`

@@ -132,7 +132,7 @@ func TestProcessDroppedByAStandby(t *testing.T) {
 
 		p.atTarget(func(out *Effects) {
 			r.Applied(view.View{Index: 2, Owner: pairSource, Epoch: 1, Mirror: peer(nodeC), MirrorSession: 4, LastSession: 4}, p.at, out)
-			StandBy(r, view.Session{ID: 5, From: pairSource, To: pairTarget, Pair: true}, true, out)
+			StandBy(r, view.Session{ID: 5, From: pairSource, To: pairTarget, Pair: true}, out)
 			r.Frame(&frame.Frame{Kind: frame.KindFlip, Session: 5, Process: donor, Exists: true, Record: encode(nil, 0)}, p.at, out)
 
 			if drops {

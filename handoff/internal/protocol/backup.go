@@ -28,7 +28,7 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 }
 
 // RequestIDs returns the entries of a process's reply table that belong to request IDs (idempotency keys), to be
-// included in its backup record by [record.Record.SealLarge].
+// included in its backup record by [record.Record.Seal].
 func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
 	p := r.find(addr)
 	if p == nil {

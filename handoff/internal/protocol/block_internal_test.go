@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // takenBlock returns a target with one block of ten members, and the keys that it has unpacked.
@@ -81,26 +80,6 @@ func TestMembersAreUnpackedBeforeTheyAreDue(t *testing.T) {
 
 	if want := []string{"1", "2", "3"}; !slices.Equal(*unpacked, want) {
 		t.Errorf("the first sweep unpacked %v, want %v", *unpacked, want)
-	}
-}
-
-func TestOlderTargetGetsNoExtras(t *testing.T) {
-	for _, extended := range []bool{false, true} {
-		job := Packing{Processes: make([]Packable, 1), Extended: extended}
-
-		err := job.Add(0, frame.Contents{Timers: []record.Timer{{ID: "t"}}}, nil, 0)
-		if (err == nil) != extended {
-			t.Errorf("extended %t: adding a member with a timer returned %v", extended, err)
-		}
-
-		for name, r := range map[string]*Replica{"pairing": {session: view.Session{Pair: true}}, "store": {cfg: ReplicaConfig{Storage: &Storage{}}}} {
-			r.role = Flipping
-			SetExtendedBlocks(r, extended)
-
-			if Packs(r) != extended {
-				t.Errorf("extended %t: a session with a %s packs: %t", extended, name, Packs(r))
-			}
-		}
 	}
 }
 

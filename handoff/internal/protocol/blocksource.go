@@ -20,16 +20,9 @@ type sentBlock struct {
 	taken   bool
 }
 
-// SetExtendedBlocks records whether the target of the current session speaks [frame.ExtendedBlockVersion].
-func SetExtendedBlocks(r *Replica, supported bool) { r.source.extended = supported }
-
 // Packs reports whether the session may send blocks.
 func Packs(r *Replica) bool {
-	if r.role != Flipping || r.view.Unread || r.cfg.Apart || r.compared.avoidsBlocks {
-		return false
-	}
-
-	return r.source.extended || (!r.session.Pair && !r.mirrored() && r.cfg.Storage == nil)
+	return r.role == Flipping && !r.view.Unread && !r.cfg.Apart && !r.compared.avoidsBlocks
 }
 
 // packable reports whether p may join a block: it is idle and has not been sent yet. In a swap, the mirror must
@@ -47,7 +40,7 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 
 	r.turns++
 	job := &Packing{
-		Shard: r.cfg.Shard, Kind: list[0].Kind, Processes: make([]Packable, 0, len(list)), Extended: r.source.extended, Swap: r.swaps(),
+		Shard: r.cfg.Shard, Kind: list[0].Kind, Processes: make([]Packable, 0, len(list)), Swap: r.swaps(),
 		session: r.session.ID, turn: r.turns, stores: !r.swaps() && r.rewrites(&process{addr: list[0]}), idle: r.sendsIdle(),
 	}
 

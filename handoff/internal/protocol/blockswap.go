@@ -21,7 +21,7 @@ func (r *Replica) checkCopies(a *Arrival) {
 	a.checked.idle = make([]time.Duration, len(a.Block.Keys))
 
 	for i, rest := 0, a.received; i < len(a.Block.Keys); i++ {
-		m, size := frame.NextMember(rest, a.Block.Extended)
+		m, size := frame.NextMember(rest)
 		rest = rest[size:]
 
 		p := r.procs[segue.Address{Kind: a.Block.Kind, Key: a.Block.Keys[i]}]

@@ -48,7 +48,7 @@ type packedRef struct {
 }
 
 func (ref packedRef) member() frame.Member {
-	m, _ := frame.NextMember(ref.block.data[ref.block.members[ref.index].offset:], true)
+	m, _ := frame.NextMember(ref.block.data[ref.block.members[ref.index].offset:])
 
 	return m
 }

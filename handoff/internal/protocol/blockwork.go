@@ -3,7 +3,6 @@ package protocol
 import (
 	"bytes"
 	"crypto/sha256"
-	"errors"
 	"slices"
 	"time"
 
@@ -19,7 +18,6 @@ type Packing struct {
 	Shard     segue.ShardID
 	Kind      string
 	Processes []Packable
-	Extended  bool // the target accepts [record.Extras], such as timers
 	Swap      bool // the target is the mirror, so [Packing.Add] needs only the idle time
 
 	Schema      uint32 // version of the states
@@ -62,11 +60,9 @@ func snapshotOf(b *frame.Block, m *frame.Member, c *frame.Contents, at int64) (s
 	return snapshot{data, at}, err
 }
 
-var errNoExtras = errors.New("the target's blocks have only states")
-
 // block describes the block without its keys.
 func (p *Packing) block() *frame.Block {
-	return &frame.Block{ID: p.id, Kind: p.Kind, Schema: p.Schema, Fingerprint: p.Fingerprint, Extended: p.Extended, Swap: p.Swap}
+	return &frame.Block{ID: p.id, Kind: p.Kind, Schema: p.Schema, Fingerprint: p.Fingerprint, Swap: p.Swap}
 }
 
 // Add appends process i to the block, with its reply table. The times in the table are encoded as ages relative to
@@ -78,10 +74,6 @@ func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) 
 
 	if !p.idle {
 		c.Idle = 0
-	}
-
-	if !p.Extended && !c.Empty() {
-		return errNoExtras
 	}
 
 	encoded, err := p.tables.Encode(table, now)
@@ -103,7 +95,7 @@ func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) 
 	}
 
 	before := len(p.data)
-	p.data = m.Append(p.data, p.Extended)
+	p.data = m.Append(p.data)
 	p.Processes[i].size = uint32(len(p.data) - before)
 
 	return nil
@@ -133,7 +125,7 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 	b.data = slices.Grow(record.PieceMemory(), len(rest))
 
 	for i, key := range a.Block.Keys {
-		m, size := frame.NextMember(rest, a.Block.Extended)
+		m, size := frame.NextMember(rest)
 		rest = rest[size:]
 
 		c, err := m.Contents()
@@ -148,7 +140,7 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 		if c, ok := convert(key, c); ok {
 			b.members[i] = packedMember{offset: uint32(len(b.data)), size: uint32(size), value: c.Value, wake: c.Wake}
 			m.State, m.Residue = c.State, c.Residue
-			b.data = m.Append(b.data, true)
+			b.data = m.Append(b.data)
 		}
 	}
 }

@@ -27,9 +27,6 @@ type comparisons struct {
 // OnMismatch makes an owner call report when another copy differs from its own. The function must not block.
 func OnMismatch(r *Replica, report func(difference string)) { r.compared.report = report }
 
-// SetCompareSupport records whether the target of the current session speaks [frame.CompareVersion].
-func SetCompareSupport(r *Replica, supported bool) { r.source.compares = supported }
-
 // versions sums the versions of all the replica's processes, in any mode. It scans all but the passive processes, whose
 // sums are kept up to date.
 func (r *Replica) versions() (sum coverage.Versions) {
@@ -72,7 +69,7 @@ func Compare(r *Replica, out *Effects) {
 // compareTarget starts the comparison for which a commit waits, once every process was sent. A swap needs none,
 // because the mirror checks the version of each process that it takes over.
 func (r *Replica) compareTarget(out *Effects) {
-	if !r.source.compares || r.role != Flipping || r.source.local > 0 || r.swaps() || (Entries(r) == 0 && r.source.comparing == 0) {
+	if r.role != Flipping || r.source.local > 0 || r.swaps() || (Entries(r) == 0 && r.source.comparing == 0) {
 		return
 	}
 

@@ -153,7 +153,6 @@ func TestHandoffKeepsTheBetterCopy(t *testing.T) {
 
 		p.source.enlist(&process{addr: donor, mode: Local, ver: 3, exists: true})
 		p.open()
-		SetCompareSupport(p.source, true)
 		p.atSource(func(out *Effects) { p.source.Flip(donor, out) })
 		p.atSource(func(out *Effects) { p.source.Frozen(donor, p.source.procs[donor].turn, encode(nil, 3), "", p.at, out) })
 

@@ -110,8 +110,6 @@ func (w *world) ownBlocks(x int) {
 		r.dir.packed[kind] = maps.Clone(keys)
 	}
 
-	SetExtendedBlocks(r, true)
-
 	r.cfg.Unpack = func(_ segue.ShardID, addr segue.Address, c frame.Contents) { w.state[x][addr] = slices.Clone(c.State) }
 }
 
@@ -143,7 +141,7 @@ func (e *encoder) blocks(x int, r *Replica) {
 	for _, addr := range worldKinds[:e.w.plan.processes] {
 		if ref, ok := r.dir.packed.Get(addr); ok {
 			m := ref.member()
-			e.members(m.Append(nil, true))
+			e.members(m.Append(nil))
 			e.num(int(ref.disk))
 		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.source.blocks[p.block].kind != "" {
 			e.num(int(p.block))
@@ -184,7 +182,7 @@ func (e *encoder) keys(keys []string) {
 // members leaves out the reply tables, which follow from the histories.
 func (e *encoder) members(data []byte) {
 	for len(data) > 0 {
-		m, size := frame.NextMember(data, true)
+		m, size := frame.NextMember(data)
 		e.num(int(m.Ver))
 
 		if isHash := len(m.State) == len(segue.Digest{}); !isHash {

@@ -17,7 +17,6 @@ func (p *plan) firstVersion() uint64 {
 }
 
 func (w *world) ownComparisons(x int) {
-	SetCompareSupport(w.rep[x], w.plan.compares)
 	OnMismatch(w.rep[x], func(difference string) {
 		if (w.plan.compares || w.plan.patches) && w.plan.mutate == nil {
 			w.fail("I14: %s finds a mismatch: %s", nodeName(x), difference)

@@ -116,7 +116,6 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 	r.source.learner.copies = maps.Clone(r.source.learner.copies)
 	r.source.blocks, r.target.blocks = maps.Clone(r.source.blocks), maps.Clone(r.target.blocks)
 	r.cfg.Unpack = func(_ segue.ShardID, _ segue.Address, c frame.Contents) { w.state[x] = string(c.State) }
-	SetExtendedBlocks(r, w.plan.blocks)
 
 	w.rep[x] = r
 	f(r, Moment{Lease: true}, &out)
@@ -339,7 +338,7 @@ func (w *trio) receive(x int, f frame.Frame) {
 
 	w.on(x, func(r *Replica, at Moment, out *Effects) {
 		if f.Kind == frame.KindHello {
-			if !StandBy(r, w.session(), true, out) {
+			if !StandBy(r, w.session(), out) {
 				w.broken[1], w.flight[1] = true, [2][]frame.Frame{}
 			}
 		} else if !r.Frame(&f, at, out) {

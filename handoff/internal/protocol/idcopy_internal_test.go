@@ -52,7 +52,6 @@ func TestIDsAreCopiedBeforeThePause(t *testing.T) {
 			p.request(1, 1)
 			p.ranAtSource(Ran{Exists: true})
 			p.open()
-			p.source.source.takesIDs = true
 
 			x := p.source.procs[donor]
 			putIDs(&x.table, 0, ids)
@@ -95,22 +94,6 @@ func TestIDsAreCopiedBeforeThePause(t *testing.T) {
 				t.Errorf("the source knows %d of %d IDs", known, ids+2000)
 			}
 		})
-	}
-}
-
-func TestOldPeersGetNoIDLog(t *testing.T) {
-	var got record.IDEviction
-
-	p := newPair(t)
-	p.source.cfg.Evicted = func(e record.IDEviction) { got = e }
-	p.request(1, 1)
-	p.ranAtSource(Ran{Exists: true})
-	putIDs(&p.source.procs[donor].table, 0, 3000)
-	p.open()
-	p.flip()
-
-	if want := (record.IDEviction{Process: donor, IDs: 3000 - 1024, Window: 1, OldPeer: true}); got != want || p.target.target.ids != nil {
-		t.Errorf("eviction = %+v, want %+v and no piece", got, want)
 	}
 }
 

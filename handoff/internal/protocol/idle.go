@@ -10,11 +10,8 @@ import (
 // Queries reach neither a mirror nor a store, so only the node that runs a process knows how long it has been
 // unused. That time is therefore never part of a record: it accompanies the cutover, or is saved at a stop.
 
-// SetIdleSupport records whether the target of the current session accepts idle times.
-func SetIdleSupport(r *Replica, supported bool) { r.source.takesIdle = supported }
-
 // sendsIdle reports whether the session passes idle times on. After a pairing, the processes still serve here.
-func (r *Replica) sendsIdle() bool { return r.source.takesIdle && !r.session.Pair }
+func (r *Replica) sendsIdle() bool { return !r.session.Pair }
 
 // idleAtCutover returns the idle time to send with a process.
 func (r *Replica) idleAtCutover(p *process) time.Duration {

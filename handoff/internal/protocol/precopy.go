@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"crypto/sha256"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
@@ -96,7 +95,7 @@ func (r *Replica) merge(p *process, f *frame.Frame, out *Effects) {
 // The driver calls [Replica.Flip] again when flow control allows another chunk.
 func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 	l := p.table.Log()
-	if l == nil || !r.source.takesIDs {
+	if l == nil {
 		return false
 	}
 
@@ -116,12 +115,8 @@ func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 // flushIDs sends the rest of the ID log of p with this node's current time, by which the target converts the log's
 // timestamps to its own clock. The FLIP of p must follow.
 func (r *Replica) flushIDs(p *process, at Moment, out *Effects) {
-	switch l := p.table.Log(); {
-	case l == nil:
-	case r.source.takesIDs:
+	if l := p.table.Log(); l != nil {
 		r.send(frame.Frame{Kind: frame.KindPiece, Process: p.addr, IDs: l.LastPiece(r.session.ID, at.Now)}, out)
-	case l.Len() > 0:
-		r.evicted(p, record.IDEviction{IDs: l.Len(), Window: time.Duration(at.Now - l.Newest()), OldPeer: true})
 	}
 }
 
@@ -155,6 +150,3 @@ func (r *Replica) evicted(p *process, e record.IDEviction) {
 		r.cfg.Evicted(e)
 	}
 }
-
-// SetIDLogSupport records whether the target of the current session accepts ID logs.
-func SetIDLogSupport(r *Replica, supported bool) { r.source.takesIDs = supported }

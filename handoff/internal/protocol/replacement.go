@@ -26,7 +26,6 @@ type replacement struct {
 	phase    replacementPhase
 	epoch    segue.Epoch // the shard's epoch when the replacement began
 	confirms int         // owner: the standby's confirmations, first of CLOSE and then of Open
-	commits  bool        // standby: it may commit the pairing for a failed owner
 }
 
 // unlogged reports whether the replica's session is a pairing that its log does not show yet.
@@ -165,10 +164,8 @@ func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
 	r.repair(at, out)
 }
 
-// StandBy makes this node the standby of an owner whose session is not in the log. The standby commits the pairing
-// for a failed owner only if commits is set: an owner of Segue 0.5.0 or earlier that misses that commit can take the
-// pairing for refused, and go on without its new mirror.
-func StandBy(r *Replica, s view.Session, commits bool, out *Effects) bool {
+// StandBy makes this node the standby of an owner whose session is not in the log.
+func StandBy(r *Replica, s view.Session, out *Effects) bool {
 	v := &r.view
 	if v.Owner != s.From || v.Session.ID != 0 || s.ID <= v.LastSession || v.MirrorSession == 0 || v.Mirror == r.cfg.Self {
 		return false
@@ -184,7 +181,7 @@ func StandBy(r *Replica, s view.Session, commits bool, out *Effects) bool {
 		return false
 	}
 
-	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch, commits: commits}
+	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch}
 	r.lastUnlogged = max(r.lastUnlogged, s.ID)
 	r.enter(s, out)
 
@@ -221,7 +218,7 @@ func MayAdopt(r *Replica) bool { return r.role == Mirroring && r.replacement.pha
 func OpensForOwner(r *Replica) bool {
 	v := &r.view
 
-	return MayAdopt(r) && r.replacement.commits && v.MirrorSession == 0 && v.OwnerSuspended && r.replacement.phase == phaseSealed
+	return MayAdopt(r) && v.MirrorSession == 0 && v.OwnerSuspended && r.replacement.phase == phaseSealed
 }
 
 // StandDown drops the copy of a standby, unless its adoption may still be logged.
@@ -244,7 +241,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	case v.Epoch != r.replacement.epoch:
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
-		r.target.upToDate = r.replacement.commits // the copy is always current here, but the flag also permits the commit
+		r.target.upToDate = true
 		r.replacement = replacement{}
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.claim(out)

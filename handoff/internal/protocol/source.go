@@ -31,10 +31,6 @@ const (
 // source is the state of a replica in the roles Opening to Aborting.
 type source struct {
 	hello      bool // the session's first frame, HELLO, was sent
-	takesIDs   bool // the target accepts logs of request IDs, see [frame.IDLogVersion]
-	extended   bool // the target accepts extended blocks, see [frame.ExtendedBlockVersion]
-	takesIdle  bool // the target accepts idle times, see [frame.IdleVersion]
-	compares   bool // the target answers COMPARE, see [frame.CompareVersion]
 	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
 	deferred   bool // see [DeferProposal]

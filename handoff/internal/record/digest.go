@@ -7,9 +7,6 @@ import (
 	"math"
 )
 
-// DigestVersion is the first protocol version whose requests have a Digest.
-const DigestVersion = 7
-
 // A digest has the schema version of a body in its high 16 bits, and a hash of the body's name and bytes in the
 // low 48. It is part of the wire format.
 const digestHashBits = 48

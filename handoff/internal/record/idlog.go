@@ -236,15 +236,12 @@ const (
 	spareIDChunks = 4    // chunks allowed beyond twice the log's initial size, for IDs logged during the copy
 )
 
-// An IDEviction reports request IDs that were forgotten before [Retention] had passed.
-// A retry of one of those requests runs again.
+// An IDEviction reports request IDs that were forgotten before [Retention] had passed, because the process exceeded
+// [Limits].OnceIDs. A retry of one of those requests runs again.
 type IDEviction struct {
 	Process segue.Address
 	IDs     int           // how many
 	Window  time.Duration // younger IDs are still remembered
-	// OldPeer is set if the target of a session runs a version of Segue that cannot
-	// receive them. Otherwise the process exceeded [Limits].OnceIDs.
-	OldPeer bool
 }
 
 // An idCursor is the progress of the copy of one log.
@@ -298,12 +295,8 @@ func (l *IDLog) LastPiece(s segue.SessionID, now int64) []byte {
 	return ids
 }
 
-// Newest returns when the last logged request ran. The log must not be empty.
-func (l *IDLog) Newest() int64 { return l.blocks[len(l.blocks)-1].at }
-
 // idLogClient names the reserved reply table entry whose reply holds the ID log in a stored record. It is part of
-// the wire format. Segue 0.1.0, which has no ID logs, treats the entry as a cached reply and lets it expire. It
-// would keep a log in [Record].Ext forever.
+// the wire format.
 func idLogClient() ClientID { return ClientID{ClientOnce, '$', 'i', 'd', 's'} }
 
 // WithLog returns the entries, plus one that holds the encoded ID log, for a record that must be self-contained.

@@ -71,36 +71,15 @@ type Request struct {
 	// the newest.
 	Want uint32 `msgpack:"w"`
 	// Trace is the caller's span context; see Tracer in package node. It is not part of the
-	// request's identity, and is omitted for peers below [TraceVersion].
+	// request's identity.
 	Trace string `msgpack:"t,omitempty"`
 	// Callers lists the processes whose handlers wait for this request, each as a newline and a
-	// quoted address. It is omitted for peers below [CallersVersion].
+	// quoted address.
 	Callers string `msgpack:"p,omitempty"`
 	// Digest identifies the message of a request with an opaque ID, so that reuse of the ID can be
-	// refused. It is 0 if unknown, and is omitted for peers below [DigestVersion].
+	// refused. It is 0 if unknown.
 	Digest uint64 `msgpack:"g,omitempty"`
 }
-
-// OmitNewer clears the fields that a peer with the given protocol version would reject.
-func (r *Request) OmitNewer(version uint32) {
-	if version < DigestVersion {
-		r.Digest = 0
-	}
-
-	if version < CallersVersion {
-		r.Callers = ""
-	}
-
-	if version < TraceVersion {
-		r.Trace = ""
-	}
-}
-
-// CallersVersion is the first protocol version whose requests have Callers.
-const CallersVersion = 4
-
-// TraceVersion is the first version of the protocol whose requests have a Trace.
-const TraceVersion = 3
 
 // A Reply is the outcome of a turn. A nonempty Code is an error from the handler, which is
 // cached like any other reply.

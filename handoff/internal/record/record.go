@@ -11,10 +11,6 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// MaxRecord is the largest record that [Record.Seal] makes and that a node of Segue 0.1.0
-// accepts, in bytes.
-const MaxRecord = wire.MaxRecord
-
 // A Record is a process in the form in which it is sent and stored, with everything that
 // another node needs to continue it. Fields may be appended. A release preserves entries of
 // Ext that it does not know.
@@ -108,20 +104,9 @@ func (r *Record) expectedSize() int {
 	return size
 }
 
-// Seal encodes a record with the given reply table, whose times become ages relative to now. It overwrites
-// r.Table, reusing its memory.
+// Seal encodes a record of up to 1.25 GiB with the given reply table, whose times become ages relative to now. It
+// overwrites r.Table, reusing its memory.
 func (r *Record) Seal(table []Entry, now int64) (Sealed, error) {
-	s, err := r.SealLarge(table, now)
-	if len(s.Bytes) > MaxRecord {
-		return Sealed{}, fmt.Errorf("record of %d bytes, at most %d can be moved: %w", len(s.Bytes), MaxRecord, segue.ErrTooLarge)
-	}
-
-	return s, err
-}
-
-// SealLarge is [Record.Seal] for records of up to 1.25 GiB. The host must not send a record
-// over [MaxRecord] to a node of Segue 0.1.0, which would close the stream.
-func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 	s, err := r.SealUnhashed(table, now)
 	if err == nil {
 		s.Hash = sha256.Sum256(s.Bytes)
@@ -130,7 +115,7 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 	return s, err
 }
 
-// SealUnhashed is [Record.SealLarge] for a record that is not sent as it is, and so needs no hash.
+// SealUnhashed is [Record.Seal] for a record that is not sent as it is, and so needs no hash.
 func (r *Record) SealUnhashed(table []Entry, now int64) (Sealed, error) {
 	r.Table = r.Table[:0]
 	if r.Table == nil {
@@ -248,5 +233,5 @@ func (s Sealed) Amend(now int64, change func(*Record) error) (Sealed, error) {
 		return Sealed{}, err
 	}
 
-	return r.SealLarge((*ReplyCache)(&table).WithLog(now), now)
+	return r.Seal((*ReplyCache)(&table).WithLog(now), now)
 }

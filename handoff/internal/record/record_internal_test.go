@@ -99,33 +99,6 @@ func TestRecordWithPieceIsGolden(t *testing.T) {
 	}
 }
 
-// docs/reference/limits.md: a record over the limit is not made.
-func TestRecordLimit(t *testing.T) {
-	r := Record{Kind: "campaign", Codec: CodecMsgpack}
-
-	small, err := r.Seal(nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	room := MaxRecord - len(small.Bytes) - 4 // the head of the state grows by 4 bytes
-	r.State = make([]byte, room)
-
-	full, err := r.Seal(nil, 0)
-	if err != nil || len(full.Bytes) != MaxRecord {
-		t.Fatalf("Seal of %d bytes = %d, %v, want %d", room, len(full.Bytes), err, MaxRecord)
-	}
-
-	if _, _, err := full.Open(0); err != nil {
-		t.Errorf("Open of the largest record: %v", err)
-	}
-
-	r.State = make([]byte, room+1)
-	if _, err := r.Seal(nil, 0); !errors.Is(err, segue.ErrTooLarge) {
-		t.Errorf("Seal of a byte more = %v, want %v", err, segue.ErrTooLarge)
-	}
-}
-
 // FuzzRecord: any bytes are a record or an error, in bounded memory, and one
 // that was opened can be sealed and opened again.
 func FuzzRecord(f *testing.F) {

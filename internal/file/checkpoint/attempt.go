@@ -50,8 +50,6 @@ func (d *Dir) EndRestore(inc segue.Incarnation) error {
 
 // Decoded reports that the node has survived decoding the restored processes. No file becomes used before that.
 func (d *Dir) Decoded() {
-	defer d.liftGuard()
-
 	d.mu.Lock()
 	defer d.mu.Unlock()
 

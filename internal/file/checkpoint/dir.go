@@ -30,7 +30,7 @@ type Dir struct {
 	node segue.NodeID
 	log  *slog.Logger
 
-	guarding chan struct{} // holds a token during a call of guard
+	guard func() error // see Guard; nil for none
 
 	mu     sync.Mutex // guards the fields below; never held during a sync, because lease renewals need it
 	files  []*file    // not used yet, oldest first
@@ -39,9 +39,6 @@ type Dir struct {
 
 	restoring bool                // see BeginRestore
 	attempts  []segue.Incarnation // earlier incarnations that ended during a restore
-
-	guard   func(needed bool) error // see Guard; nil for none
-	guarded bool
 }
 
 type file struct {
@@ -64,7 +61,7 @@ func (f *file) holder(id segue.ShardID) segue.Incarnation { return cmp.Or(f.heir
 //
 // Each file may be as large as the node's memory, so only the records of the latest are kept. See [Dir.LoadEarlier].
 func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
-	d := &Dir{path: path, node: node, log: log, guarding: make(chan struct{}, 1)}
+	d := &Dir{path: path, node: node, log: log}
 	if path == "" {
 		return d, nil
 	}
@@ -236,8 +233,6 @@ func (d *Dir) Pending() map[segue.ShardID]Shard {
 // Regroup calls move with the pending shards of each checkpoint. The function may move processes between shards,
 // for example those that were quarantined after the checkpoint was written.
 func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
-	defer d.liftGuard()
-
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -251,8 +246,6 @@ func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
 // Resolve records that a shard now has the given owner. Each saved copy of the shard that this owner did not write
 // stops being pending, and the newest such copy is returned. It deletes nothing.
 func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) {
-	defer d.liftGuard()
-
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -273,48 +266,9 @@ func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) 
 	return newest, found
 }
 
-// Guard sets the function that keeps Segue 0.1.0 from starting in the directory while a checkpoint exists. That
-// version cannot read the file, so the cluster would continue without the saved shards.
-func (d *Dir) Guard(set func(needed bool) error) {
-	defer d.liftGuard()
-
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	d.guard, d.guarded = set, true // an earlier incarnation may have left the guard set
-	d.prune()
-}
-
-// liftGuard clears the guard once all checkpoints are used.
-func (d *Dir) liftGuard() {
-	d.mu.Lock()
-	lift := d.guarded && !d.sealed && !d.restoring && len(d.files) == 0
-	d.guarded = d.guarded && !lift
-	d.mu.Unlock()
-
-	if lift {
-		d.setGuard(false)
-	}
-}
-
-// setGuard calls the function given to [Dir.Guard]. A failure is only logged, so that it cannot prevent the
-// checkpoint from being written.
-func (d *Dir) setGuard(needed bool) {
-	d.guarding <- struct{}{}
-	defer func() { <-d.guarding }()
-
-	d.mu.Lock()
-	guard, sealed := d.guard, d.sealed
-	d.mu.Unlock()
-
-	if guard == nil || (sealed && !needed) {
-		return
-	}
-
-	if err := guard(needed); err != nil {
-		d.log.Warn("failed to record whether the data directory has a checkpoint", "err", err)
-	}
-}
+// Guard sets the function that marks the data directory before a checkpoint is stored in it. Segue 0.1.0 refuses a marked
+// directory. It cannot read the file, and would continue without the saved shards. Guard must precede [Dir.Write].
+func (d *Dir) Guard(mark func() error) { d.guard = mark }
 
 // prune marks the files without pending shards as used. The lock is held.
 func (d *Dir) prune() {
@@ -378,8 +332,12 @@ func (d *Dir) Write(inc segue.Incarnation, shards iter.Seq2[Shard, error]) error
 			}
 		}
 
-		if !empty { // set the guard before the file is renamed into place
-			d.setGuard(true)
+		if empty || d.guard == nil {
+			return
+		}
+
+		if err := d.guard(); err != nil { // a failure must not prevent the checkpoint
+			d.log.Warn("failed to record whether the data directory has a checkpoint", "err", err)
 		}
 	})
 	if err == nil && empty {

@@ -36,32 +36,46 @@ const lineBytes = 32
 func Golden(t TB, name string, got []byte) {
 	t.Helper()
 
-	path := filepath.Join("testdata", "golden", name+".hex")
-
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) && os.Getenv("UPDATE_GOLDEN") == "1" {
+	path := goldenPath(name)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && os.Getenv("UPDATE_GOLDEN") == "1" {
 		create(t, path, got)
 
 		return
 	}
 
-	if err != nil {
-		t.Fatalf("Golden(%s): %v; UPDATE_GOLDEN=1 writes files that do not exist", name, err)
-
-		return
-	}
-
-	want, err := hex.DecodeString(strings.Join(strings.Fields(string(text)), ""))
-	if err != nil {
-		t.Fatalf("Golden(%s): %s: %v", name, path, err)
-
-		return
-	}
-
-	if string(got) != string(want) {
+	if want, ok := read(t, name); ok && string(got) != string(want) {
 		t.Errorf("Golden(%s): the bytes differ from %s, which released versions read and write\ngot:\n%s\nwant:\n%s",
 			name, path, lines(got), lines(want))
 	}
+}
+
+// Read returns the bytes of a golden file, for a format that is still read but no longer written.
+func Read(t TB, name string) []byte {
+	t.Helper()
+
+	b, _ := read(t, name)
+
+	return b
+}
+
+func goldenPath(name string) string { return filepath.Join("testdata", "golden", name+".hex") }
+
+func read(t TB, name string) (_ []byte, ok bool) {
+	t.Helper()
+
+	text, err := os.ReadFile(goldenPath(name))
+	if err != nil {
+		t.Fatalf("Golden(%s): %v; UPDATE_GOLDEN=1 writes files that do not exist", name, err)
+
+		return nil, false
+	}
+
+	b, err := hex.DecodeString(strings.Join(strings.Fields(string(text)), ""))
+	if err != nil {
+		t.Fatalf("Golden(%s): %s: %v", name, goldenPath(name), err)
+	}
+
+	return b, err == nil
 }
 
 // Message is [Golden] for the encoding of the value that message points to. It also checks that decoding restores
@@ -78,11 +92,11 @@ func Message(t TB, name string, message any) {
 
 	Golden(t, name, b)
 
-	read := reflect.New(reflect.TypeOf(message).Elem()).Interface()
-	if err := wire.Unmarshal(b, read, wire.Limits{}); err != nil {
+	decoded := reflect.New(reflect.TypeOf(message).Elem()).Interface()
+	if err := wire.Unmarshal(b, decoded, wire.Limits{}); err != nil {
 		t.Errorf("Message(%s): %v", name, err)
-	} else if !reflect.DeepEqual(message, read) {
-		t.Errorf("Message(%s) is not read as it was written\ngot:\n%+v\nwant:\n%+v", name, read, message)
+	} else if !reflect.DeepEqual(message, decoded) {
+		t.Errorf("Message(%s) is not read as it was written\ngot:\n%+v\nwant:\n%+v", name, decoded, message)
 	}
 }
 

@@ -59,7 +59,6 @@ func New(cfg Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
 		Caller:      cfg.Caller,
 		Observe:     c.Metrics.ObserveCall,
 		Sessions:    router.NewSessions(c.Cluster.Start()),
-		StripZones:  c.Images.StripZones,
 		Durable:     cfg.Durable,
 	}
 	scanner := &keyscan.Scanner{Cluster: c.Cluster, Lifecycle: c.Lifecycle, Peers: c.Peers, CallTimeout: c.CallTimeout, Flush: cfg.Flush}

@@ -118,7 +118,6 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 			Kinds:       cfg.Kinds.ImageKinds(),
 			Now:         cfg.Clock,
 			Time:        cfg.Time.Instant,
-			Log:         cfg.Log,
 			TrimResidue: peers.TrimResidue,
 			PatchBudget: func() int64 { return image.PatchBudget(cfg.Memory.Limit()) },
 			Consent:     consent,
@@ -155,7 +154,6 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 
 // Introduced records the entries with which another node has introduced itself.
 func (s *Subsystem) Introduced(id segue.NodeID, entries map[string][]byte) {
-	s.Images.Introduced(id, entries)
 	s.Images.Met(entries[peer.ExtManifests])
 	s.Peers.Introduced(id, entries)
 	s.Catalogs.Introduced(id, entries)

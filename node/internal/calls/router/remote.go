@@ -146,7 +146,6 @@ func (rt *Router) serveLate(ctx context.Context, from segue.NodeID, shard segue.
 func (rt *Router) serveNow(from segue.NodeID, shard segue.ShardID, addr segue.Address, c *callBody, reply func(wire.FrameType, []byte)) {
 	t := rt.Pending.Add(shard, nil, func(o *pending.Outcome) {
 		if !o.Redirect {
-			rt.StripZones(from, &o.Reply.Body)
 			rt.sendReply(reply, replyBody{Reply: o.Reply, Token: o.Token, Refusal: o.Refusal, Detail: o.Detail, Owner: o.Owner})
 
 			return
@@ -190,33 +189,22 @@ func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 	reply(wire.Reply, e.bytes)
 }
 
-// encodeCall encodes the call for a peer with the given protocol version.
-func (e *envelope) encodeCall(version uint32) (_ []byte, err error) {
-	e.call.Request.OmitNewer(version)
-
-	e.bytes, err = wire.AppendMarshal(e.bytes, &e.call)
-	if err != nil {
-		err = fmt.Errorf("encode call: %w", err)
-	}
-
-	return e.bytes, err
-}
-
 // callPeer sends a request to another node. If it returns nil, q.Outcome holds the response.
 func (rt *Router) callPeer(
 	ctx context.Context, owner segue.NodeID, q *Request, req *handoff.Request, epoch segue.Epoch,
 ) error {
 	e := rt.envelope()
-	defer rt.releaseEnvelope(e) // DoAs copies the bytes that it sends
+	defer rt.releaseEnvelope(e) // Do copies the bytes that it sends
 
 	e.call = callBody{Kind: q.Addr.Kind, Key: q.Addr.Key, Request: *req, Epoch: epoch}
 
-	t, body, err := rt.Cluster.Peers.DoAs(ctx, q.until, owner, wire.Call, func(version uint32) ([]byte, error) {
-		// Segue 0.1.0 reads only times in UTC. The owner's version is known here, because the connection is open.
-		rt.StripZones(owner, &e.call.Request.Body)
+	var err error
 
-		return e.encodeCall(version)
-	})
+	if e.bytes, err = wire.AppendMarshal(e.bytes, &e.call); err != nil {
+		return fmt.Errorf("node %s: encode call: %w", owner, err)
+	}
+
+	t, body, err := rt.Cluster.Peers.Do(ctx, q.until, owner, wire.Call, e.bytes)
 	if err != nil {
 		if abandoned(ctx, q) && errors.Is(err, segue.ErrOutcomeUnknown) {
 			rt.withdrawRemote(ctx, owner, q.Addr, req)

@@ -39,8 +39,6 @@ type Router struct {
 	Caller      func(context.Context) string // returns the trace context of a call
 	Observe     func(error)                  // counts the outcome of a call
 
-	StripZones func(to segue.NodeID, b *handoff.Body) bool // converts times to UTC for Segue 0.1.0, which reads no zones
-
 	Sessions  *Sessions
 	Refusals  Refusals
 	replies   replySizes

@@ -16,7 +16,6 @@ type Audience struct {
 
 	reader reader
 	node   segue.NodeID
-	legacy bool
 }
 
 // An agreement is the result of comparing this release's schemas with those of a peer.
@@ -50,17 +49,12 @@ func Local() Audience { return Audience{reader: local} }
 // Store is the durable store. It gets whole states with containers in the [Opaque] form.
 func Store() Audience { return Audience{reader: store} }
 
-// Checkpoint is the next start of this node, which may run Segue 0.1.0. Chunks stay separate.
+// Checkpoint is the next start of this node. Chunks stay separate.
 func Checkpoint() Audience { return Audience{reader: checkpoint} }
 
 // Opaque is a holder that keeps a record undecoded for an unknown release: a backup, or a node that parks the
-// process. Chunks, timer messages and time zones are packed into entries of the record.
+// process. Chunks and timer messages are packed into entries of the record.
 func Opaque() Audience { return Audience{reader: opaque} }
-
-// Legacy reports whether the audience is a peer that runs Segue 0.1.0. Such a peer closes the stream on an
-// oversized record and, as a mirror, confirms even records that it cannot decode. The sender therefore enforces
-// the peer's limits, so that only the affected process is refused.
-func (a Audience) Legacy() bool { return a.legacy }
 
 // Plan returns the negotiated plan of a schema, or the zero value if there is none.
 func (a Audience) Plan(name string) schema.Plan { return a.plans[name] }
@@ -82,15 +76,6 @@ func (a Audience) AcceptsChunks(k *Kind) bool {
 	return k.HasContainers() && (a.reader != peer || a.plans[k.Name].Pieces)
 }
 
-// encoder returns the state's schema with the limits that the audience enforces.
-func (a Audience) encoder(k *Kind) schema.Mover {
-	if a.legacy {
-		return k.declared
-	}
-
-	return k.State
-}
-
 // downgrade converts a message to the audience's version. It does nothing if k is nil or lacks the message.
 func (a Audience) downgrade(k *Kind, b *handoff.Body) error {
 	s := k.message(b.Name).Request
@@ -101,23 +86,13 @@ func (a Audience) downgrade(k *Kind, b *handoff.Body) error {
 	return s.Downgrade(b, a.Version(s))
 }
 
-// CheckSize returns an error if the audience cannot receive a record or chunk of a process.
-func (a Audience) CheckSize(addr segue.Address, b []byte) error {
-	if len(b) <= handoff.MaxRecord || !a.legacy {
-		return nil
-	}
-
-	return fmt.Errorf("%s has %d bytes, but node %s runs Segue 0.1.0 and accepts at most %d; upgrade that node: %w",
-		addr, len(b), a.node, handoff.MaxRecord, segue.ErrTooLarge)
-}
-
-// CheckResult is CheckSize for the record and the reply of a turn, which share a frame.
-func (a Audience) CheckResult(addr segue.Address, record, reply []byte) error {
+// CheckReply returns an error if the reply of a turn is too large for the frame that carries it to a peer.
+func CheckReply(addr segue.Address, reply []byte) error {
 	const limit = wire.MaxPayload - 4<<10 // leaves room for the other fields
 
-	if size := len(record) + len(reply); len(reply) > limit || (size > limit && a.legacy) {
-		return fmt.Errorf("%s and the reply have %d bytes, at most %d can be sent: %w", addr, size, limit, segue.ErrTooLarge)
+	if len(reply) > limit {
+		return fmt.Errorf("the reply of %s has %d bytes, at most %d can be sent: %w", addr, len(reply), limit, segue.ErrTooLarge)
 	}
 
-	return a.CheckSize(addr, record)
+	return nil
 }

@@ -42,7 +42,7 @@ func (x *Codec) ForBackup(addr segue.Address, saved Image, from Provenance) (bac
 
 	r.Ext = with(r.Ext, extProvenance, trace(&r, saved.Root.Ver, from).encode())
 
-	if err := x.adapt(&r, Opaque(), chunks); err != nil {
+	if err := embed(&r, Opaque(), chunks); err != nil {
 		return p, err
 	}
 
@@ -51,7 +51,7 @@ func (x *Codec) ForBackup(addr segue.Address, saved Image, from Provenance) (bac
 		handoff.ForgetReplies(ids)
 	}
 
-	sealed, err := r.SealLarge(ids, x.Now())
+	sealed, err := r.Seal(ids, x.Now())
 	p.Record = sealed.Bytes
 
 	return p, err

@@ -17,7 +17,7 @@ func recordWithTimers(t *testing.T, remaining ...time.Duration) []byte {
 		r.Timers = append(r.Timers, handoff.Timer{ID: d.Round(time.Hour).String(), Remaining: int64(d)})
 	}
 
-	sealed, err := r.SealLarge(nil, 0)
+	sealed, err := r.Seal(nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -116,25 +116,22 @@ func (w *chunkWriter) failed(err error) error {
 	return fmt.Errorf("encode entries of %s: %w", w.addr, err)
 }
 
-// seal appends a chunk to memory, in the form and within the limit of the audience.
+// seal appends a chunk to memory.
 func (w *chunkWriter) seal(chunk *wireChunk, memory []byte) ([]byte, error) {
 	chunk.Schema, chunk.Fingerprint = uint32(w.version), w.kind.State.FingerprintOf(w.version)
-	if w.to.legacy {
-		w.codec.zoneStripper(w.to.node).chunk(chunk)
-	}
 
 	b, err := wire.AppendState(memory, chunk)
 	if err != nil {
 		return nil, w.failed(err)
 	}
 
-	return b, w.to.CheckSize(w.addr, b)
+	return b, nil
 }
 
 // fill adds the entries of a piece to a chunk, in the memory of b: together if the version can
 // hold them, otherwise each with its residue.
 func (w *chunkWriter) fill(chunk *wireChunk, piece section.Piece, b *buffer) (err error) {
-	encoder := w.to.encoder(w.kind)
+	encoder := w.kind.State
 	w.addDeleted(chunk, piece.Gone)
 
 	if !w.kind.Layout.Lefts(piece) {

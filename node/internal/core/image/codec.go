@@ -3,7 +3,6 @@ package image
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 
@@ -12,19 +11,22 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
-	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// ExtLargeState is the introduction entry of a node that accepts states up to [wire.TransferLimits], whatever
-// limits their schemas declare. A node without it runs Segue 0.1.0.
-const ExtLargeState = "large-state"
+// The entries, without content, that every node has in its introduction.
+//
+// Kept for 0.7.0: that release takes a node without them for an old one.
+const (
+	ExtLargeState = "large-state" // it accepts time zones, and states up to the limits for transfers
+	ExtPatches    = "patches"     // it applies patches
+	ExtMajors     = "majors"      // it exchanges processes across a [schema.Restart]
+)
 
 // A Codec encodes the processes of one node and tracks what its peers can read. Its fields are
 // set before its first use. Its methods may be called concurrently for different processes.
 type Codec struct {
 	Kinds map[string]*Kind
 	Now   clock.Clock
-	Log   *slog.Logger
 	// Time returns the cluster's time, for timestamps in states and records.
 	Time func() clustertime.Instant
 	// TrimResidue drops the residue that no running release needs.
@@ -37,49 +39,11 @@ type Codec struct {
 	// Consent says which changes of major version an operator has accepted. If it is nil, none is.
 	Consent Consent
 
-	bases       bases
-	patching    sync.Map // segue.NodeID -> struct{}
-	plans       sync.Map // handoff.Peer -> agreement
-	stale       map[handoff.Peer]bool
-	legacy      sync.Map // segue.NodeID -> struct{}
-	majors      sync.Map // segue.NodeID -> struct{}
-	metOlder    sync.Map // name of a kind -> struct{}
-	shelved     sync.Map // name of a kind -> struct{}
-	zoneWarning sync.Once
-}
-
-// Introduced records a node's introduction, which is nil if the node has left.
-func (x *Codec) Introduced(node segue.NodeID, entries map[string][]byte) {
-	if _, large := entries[ExtLargeState]; large || entries == nil {
-		x.legacy.Delete(node)
-	} else {
-		x.legacy.Store(node, struct{}{})
-	}
-
-	if _, patches := entries[ExtPatches]; patches {
-		x.patching.Store(node, struct{}{})
-	} else {
-		x.patching.Delete(node)
-	}
-
-	if _, majors := entries[ExtMajors]; majors {
-		x.majors.Store(node, struct{}{})
-	} else {
-		x.majors.Delete(node)
-	}
-}
-
-// SupportsMajors reports whether a node has introduced itself with [ExtMajors].
-func (x *Codec) SupportsMajors(node segue.NodeID) bool {
-	_, ok := x.majors.Load(node)
-
-	return ok
-}
-
-func (x *Codec) isLegacy(node segue.NodeID) bool {
-	_, ok := x.legacy.Load(node)
-
-	return ok
+	bases    bases
+	plans    sync.Map // handoff.Peer -> agreement
+	stale    map[handoff.Peer]bool
+	metOlder sync.Map // name of a kind -> struct{}
+	shelved  sync.Map // name of a kind -> struct{}
 }
 
 // Agree records the plans for a peer: for each schema, the version in which the two nodes exchange it.
@@ -145,7 +109,7 @@ func (x *Codec) Sweep(gone func(handoff.Peer) bool) {
 
 // Peer returns the audience of another node.
 func (x *Codec) Peer(p handoff.Peer) Audience {
-	a := Audience{reader: peer, node: p.Node, legacy: x.isLegacy(p.Node)}
+	a := Audience{reader: peer, node: p.Node}
 	if agreed, ok := x.plans.Load(p); ok {
 		a.agreement = agreed.(agreement)
 	}
@@ -177,8 +141,6 @@ func (x *Codec) AdaptRequest(to Audience, process segue.Address, b *handoff.Body
 	if s := x.Kinds[process.Kind].message(b.Name).Request; s != nil {
 		_ = s.Offer(b, to.Version(s), x.Drop)
 	}
-
-	x.StripZones(to.node, b)
 }
 
 // AdaptReply returns a reply in the form in which a peer must cache it, or nil if it needs no conversion. A
@@ -190,15 +152,6 @@ func (x *Codec) AdaptReply(c *Content, to Audience, client handoff.ClientID, b *
 			adapted = new(*b)
 			c.kind.ConvertReply(adapted, b.Codec, uint32(to.Version(s)))
 		}
-	}
-
-	if !to.legacy {
-		return adapted
-	}
-
-	utc := *cmp.Or(adapted, b)
-	if x.StripZones(to.node, &utc) {
-		return new(utc)
 	}
 
 	return adapted
@@ -227,41 +180,11 @@ func (x *Codec) AdaptTable(c *Content, to Audience, table []handoff.Entry) []han
 // AdaptStoredReplies is [Codec.AdaptTable] for a store that a peer may read.
 func (x *Codec) AdaptStoredReplies(p handoff.Peer, process segue.Address, table []handoff.Entry) []handoff.Entry {
 	to := x.Peer(p)
-	if !to.OlderMessages() || to.legacy { // Segue 0.1.0 has no store
+	if !to.OlderMessages() {
 		return table
 	}
 
 	c := x.NewContent(process)
 
 	return x.AdaptTable(&c, to, table)
-}
-
-// StripZones puts the times of a message or reply in UTC if the node runs Segue 0.1.0. It reports
-// whether it replaced the bytes.
-func (x *Codec) StripZones(to segue.NodeID, b *handoff.Body) bool {
-	if !wire.MayHaveZones(b.Bytes) || !x.isLegacy(to) {
-		return false
-	}
-
-	size := len(b.Bytes)
-	*b = x.zoneStripper(to).body(*b)
-
-	return len(b.Bytes) != size
-}
-
-func (x *Codec) zoneStripper(to segue.NodeID) rewriter {
-	return func(b []byte) []byte {
-		utc := wire.StripZones(b)
-		if len(utc) < len(b) {
-			x.warnOfZones(to)
-		}
-
-		return utc
-	}
-}
-
-func (x *Codec) warnOfZones(to segue.NodeID) {
-	x.zoneWarning.Do(func() {
-		x.Log.Warn("a peer runs Segue 0.1.0 and receives times in UTC; upgrade it to keep time zones", "peer", to.String())
-	})
 }

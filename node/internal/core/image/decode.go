@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // Decode replaces the content by that of r, and takes ownership of r. The state stays encoded until
@@ -62,7 +63,7 @@ func (c *Content) Defer() bool {
 		return false
 	}
 
-	if !c.kind.current(r) || !c.kind.lazy || len(r.State) > handoff.MaxRecord || !c.kind.State.Reads(r.State) {
+	if !c.kind.current(r) || !c.kind.lazy || len(r.State) > wire.MaxRecord || !c.kind.State.Reads(r.State) {
 		return false // the size limit exists because deferring copies the bytes twice: below and in loadDeferred
 	}
 

@@ -76,14 +76,9 @@ func (x *Codec) EncodeRecord(c *Content, to Audience, env Envelope) (handoff.Sea
 // EncodeDelta returns a record that builds on the version before env.Ver. It has the fields outside containers,
 // and the container entries that changed since.
 func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env Envelope) (handoff.Sealed, error) {
-	limit := wire.MaxState
-	if to.legacy {
-		limit = maxLastChunk
-	}
-
 	w := x.newChunkWriter(c.Addr, c.kind, to)
 
-	chunks, err := w.encode(changed, false, limit)
+	chunks, err := w.encode(changed, false, wire.MaxState)
 	if err != nil {
 		return handoff.Sealed{}, err
 	}
@@ -91,7 +86,7 @@ func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env 
 	if len(chunks) > 1 {
 		return handoff.Sealed{},
 			fmt.Errorf("%s: a turn changed %d entries, which exceeds the %d bytes that the other node accepts at once: %w",
-				c.Addr, changed.Entries, limit, segue.ErrTooLarge)
+				c.Addr, changed.Entries, wire.MaxState, segue.ErrTooLarge)
 	}
 
 	sealed, err := x.seal(c, to, &env, &part{root: c.kind.Layout.Root(c.State), chunk: chunks[0]})
@@ -129,12 +124,12 @@ func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.S
 		defer handoff.FreePiece(p.chunk) // the record has a copy
 	}
 
-	if err := errors.Join(x.markMajor(r, c, to), x.addMessages(r, c.kind, to, env.Timers), x.adapt(r, to, ahead)); err != nil {
+	if err := errors.Join(x.markMajor(r, c, to), x.addMessages(r, c.kind, to, env.Timers), embed(r, to, ahead)); err != nil {
 		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
 	}
 
 	r.Table = b.table
-	seal := (*handoff.Record).SealLarge
+	seal := (*handoff.Record).Seal
 	if env.unhashed || to.reader == store {
 		seal = (*handoff.Record).SealUnhashed
 	}
@@ -151,7 +146,7 @@ func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.S
 
 // loadFor loads the state, unless it is already encoded as the audience needs it.
 func (c *Content) loadFor(to Audience) error {
-	if c.encoded != "" && !to.legacy && to.Version(c.kind.State) == c.kind.State.Head() {
+	if c.encoded != "" && to.Version(c.kind.State) == c.kind.State.Head() {
 		return nil
 	}
 
@@ -193,7 +188,7 @@ func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *p
 
 		b.ctx.Memo = env.memo
 
-		if err := b.encodeState(c, to.encoder(c.kind), v, p); err != nil {
+		if err := b.encodeState(c, s, v, p); err != nil {
 			return err
 		}
 
@@ -243,29 +238,13 @@ func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []ha
 	return nil
 }
 
-// adapt embeds chunks and timer messages in a record if its audience needs it self-contained. If the record may
-// reach Segue 0.1.0, which reads only UTC times, adapt also moves the time zones to an extension entry.
-func (x *Codec) adapt(r *handoff.Record, to Audience, ahead [][]byte) error {
-	if to.reader == checkpoint {
-		return detachZones(r, ahead)
+// embed packs chunks and timer messages into a record if its audience needs it self-contained.
+func embed(r *handoff.Record, to Audience, ahead [][]byte) error {
+	if (to.reader != checkpoint && len(ahead) > 0) || (to.reader == opaque && !Packed(r)) {
+		return pack(r, ahead)
 	}
 
-	if len(ahead) > 0 || (to.reader == opaque && !Packed(r)) {
-		if err := pack(r, ahead); err != nil {
-			return err
-		}
-	}
-
-	if to.reader != opaque && !to.legacy {
-		return nil
-	}
-
-	err := detachZones(r, nil)
-	if to.legacy && r.Ext[extZones] != nil {
-		x.warnOfZones(to.node)
-	}
-
-	return err
+	return nil
 }
 
 // A buffer is the reusable memory in which a record is built.

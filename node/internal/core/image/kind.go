@@ -24,12 +24,11 @@ type Kind struct {
 	// Held reports whether the node only holds its processes. Copies are decoded regardless. Optional.
 	Held func() bool
 
-	declared  schema.Schema // the same schema with the size limits that the application declared
-	span      span          // the schema versions in this major version
-	lazy      bool          // an encoded state can be validated without decoding it
-	plain     bool          // the state is not just scalars, and encoding and decoding it loses no field and runs no custom codec
-	validates bool          // decoding runs application code, such as an invariant
-	Stamped   bool          // the kind's processes carry every [Stamp]
+	span      span // the schema versions in this major version
+	lazy      bool // an encoded state can be validated without decoding it
+	plain     bool // the state is not just scalars, and encoding and decoding it loses no field and runs no custom codec
+	validates bool // decoding runs application code, such as an invariant
+	Stamped   bool // the kind's processes carry every [Stamp]
 }
 
 const maxCompactBytes = 256
@@ -43,7 +42,7 @@ func NewKind[S any](state *schema.Kind[S]) Kind {
 
 	return Kind{
 		Name: state.Name(), State: codec.NewSchema(state.ForTransfer()), Layout: section.LayoutOf(reflect.TypeFor[S]()),
-		Messages: map[string]Message{}, declared: state, lazy: !strings.Contains(shape.String(), "map["),
+		Messages: map[string]Message{}, lazy: !strings.Contains(shape.String(), "map["),
 		plain: wire.Plain(reflect.TypeFor[S]()) && !wire.Flat(reflect.TypeFor[S]()), validates: schema.Validates(state),
 		span: spanOf(state.Manifest()), Compact: wire.Flat(reflect.TypeFor[S]()) && reflect.TypeFor[S]().Size() <= maxCompactBytes,
 	}

@@ -9,9 +9,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 )
 
-// ExtMajors is the introduction entry of a node that can exchange processes across a [schema.Restart].
-const ExtMajors = "majors"
-
 // extMajor holds the [span] of the release that wrote a record. It is part of the wire format.
 const extMajor = "major"
 
@@ -88,7 +85,7 @@ func (x *Codec) hasMetOlder(k *Kind) bool {
 // has no incarnation, needs no consent.
 func (x *Codec) mayCross(with handoff.Peer, p *schema.Plan) bool {
 	kind, _, _ := strings.Cut(p.Kind, ".") // a message's schema is named "kind.message", and shares its kind's consent
-	if p.Verdict != schema.VerdictRestart || p.Wire == 0 || x.Kinds[kind] == nil || !x.SupportsMajors(with.Node) {
+	if p.Verdict != schema.VerdictRestart || p.Wire == 0 || x.Kinds[kind] == nil {
 		return false
 	}
 

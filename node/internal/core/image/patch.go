@@ -9,10 +9,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
 )
-
-// ExtPatches is the introduction entry of a node that applies patches.
-const ExtPatches = "patches"
 
 // memoRatio estimates the size of a [schema.Memo], the cached results of converting a state to an older version,
 // as a multiple of the record's size.
@@ -154,7 +152,7 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 		return Patch{}, err
 	}
 
-	if !x.patches(to, whole) {
+	if !patchable(to, whole) {
 		return wholePatch(whole), nil
 	}
 
@@ -193,15 +191,11 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 	return p, nil
 }
 
-// patches reports whether a record may reach a peer as a patch.
-func (x *Codec) patches(to Audience, whole handoff.Sealed) bool {
-	if size := len(whole.Bytes); size < handoff.MinPatched || size > handoff.MaxRecord || whole.Ver < 2 {
-		return false
-	}
+// patchable reports whether a record may reach a peer as a patch.
+func patchable(to Audience, whole handoff.Sealed) bool {
+	size := len(whole.Bytes)
 
-	_, ok := x.patching.Load(to.node)
-
-	return ok
+	return to.node != (segue.NodeID{}) && size >= handoff.MinPatched && size <= wire.MaxRecord && whole.Ver >= 2
 }
 
 func wholePatch(s handoff.Sealed) Patch {

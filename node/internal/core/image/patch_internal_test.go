@@ -40,23 +40,18 @@ func TestPatchesNeedTheirBaseAtThePeer(t *testing.T) {
 	c.Create(state)
 
 	peer := handoff.Peer{Node: segue.NodeID{1}, Inc: 1}
-	introduce := func(entry string) func() {
-		return func() { x.Introduced(peer.Node, map[string][]byte{ExtLargeState: nil, entry: nil}) }
-	}
 
 	for i, step := range []struct {
 		before func()
 		want   string
 	}{
-		{introduce(ExtPatches), whole}, // version 1 follows none
+		{nil, whole}, // version 1 follows none
 		{nil, first},
 		{nil, small},
 		{func() { link++ }, first},
 		{func() { ver++ }, first},
 		{func() { now += int64(handoff.PatchWindow) }, small},
 		{func() { now += int64(handoff.PatchWindow) + 1 }, first},
-		{introduce("an older release"), whole},
-		{introduce(ExtPatches), first},
 		{func() { budget = 1000 }, whole},
 		{func() { budget = PatchBudget(0) }, first},
 		{nil, small},

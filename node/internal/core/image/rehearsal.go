@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // ErrExited means that a function of a schema has ended its goroutine, as FailNow of a test does.
@@ -94,7 +95,7 @@ func (x *Codec) Transcode(addr segue.Address, r handoff.Record, to Audience) (t 
 
 		t.Decoding = time.Since(began)
 
-		if size := len(r.State); size >= handoff.MinPatched && size <= handoff.MaxRecord && !c.HasContainers() {
+		if size := len(r.State); size >= handoff.MinPatched && size <= wire.MaxRecord && !c.HasContainers() {
 			env.memo = &schema.Memo{}
 		}
 

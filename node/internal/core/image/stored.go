@@ -62,7 +62,7 @@ func (f *flatChain) seal() (handoff.Sealed, error) {
 		}
 	}
 
-	return f.root.SealLarge(nil, 0)
+	return f.root.Seal(nil, 0)
 }
 
 // Assemble returns one self-contained record for a chain and the chunks of its snapshot. It
@@ -121,11 +121,11 @@ func (x *Codec) Compact(addr segue.Address, c *handoff.Chain, ahead [][]byte) (h
 func (x *Codec) CheckpointRecord(s handoff.Sealed, table []handoff.Entry) (image Image, err error) {
 	r, err := s.Record(x.Now())
 	if err == nil {
-		err = x.adapt(&r, Checkpoint(), nil)
+		err = embed(&r, Checkpoint(), nil)
 	}
 
 	if err == nil {
-		image.Root, err = r.SealLarge(table, x.Now())
+		image.Root, err = r.Seal(table, x.Now())
 	}
 
 	return image, err
@@ -169,11 +169,8 @@ func (x *Codec) EditOutbox(record []byte, edit func([]handoff.Outgoing) ([]hando
 		attachZones(r, nil) // detached time zones are matched to values by order, which the edit may change
 
 		r.Outbox, err = edit(slices.Clone(r.Outbox))
-		if err != nil {
-			return err
-		}
 
-		return detachZones(r, nil)
+		return err
 	})
 
 	return sealed.Bytes, err

@@ -12,15 +12,9 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extZones names the entry that holds the time zones of a record whose times were converted to UTC, the only zone
-// that Segue 0.1.0 reads. That applies to records for such a peer, parked records and checkpoints. Version 0.1.0
-// passes the entry on, and each value that it left unchanged regains its zones. The entry is part of the wire
-// format.
+// extZones names the entry that holds the time zones of a record whose times were converted to UTC. Segue 0.2.0 to
+// 0.7.0 write it in checkpoints, backups and parked records. The entry is part of the stored format.
 const extZones = "time-zones"
-
-// OutboxMessage is the wire name of the query that lists an outbox. Its reply contains encoded messages, whose
-// times must be rewritten too.
-const OutboxMessage = "$outbox"
 
 // A zoneKey identifies a value by its UTC encoding. Values that differ only in zones are numbered.
 type zoneKey struct {
@@ -38,41 +32,8 @@ func (o occurrences) next(utc []byte) zoneKey {
 	return zoneKey{digest, o[digest]}
 }
 
-// hasZones reports whether a record or its preceding chunks may contain a zoned time.
-func hasZones(r *handoff.Record, chunks [][]byte) bool {
-	return slices.ContainsFunc([][]byte{r.State, r.Residue, r.Piece, r.Ext[extTimers], r.Ext[extChunks]}, wire.MayHaveZones) ||
-		slices.ContainsFunc(chunks, wire.MayHaveZones) ||
-		slices.ContainsFunc(r.Timers, func(t handoff.Timer) bool { return wire.MayHaveZones(t.Body.Bytes) }) ||
-		slices.ContainsFunc(r.Outbox, func(o handoff.Outgoing) bool { return wire.MayHaveZones(o.Request.Body.Bytes) })
-}
-
-// detachZones moves the zones of a record and its preceding chunks into [extZones].
-func detachZones(r *handoff.Record, chunks [][]byte) error {
-	if !hasZones(r, chunks) {
-		return nil
-	}
-
-	attachZones(r, chunks)
-
-	table, seen := map[zoneKey]wire.Zones{}, occurrences{}
-
-	rewriter(func(b []byte) []byte {
-		utc, zones := wire.SplitZones(b)
-		if key := seen.next(utc); len(utc) < len(b) {
-			table[key] = zones
-		}
-
-		return utc
-	}).record(r, chunks)
-
-	if len(table) == 0 {
-		return nil
-	}
-
-	return setEntry(r, extZones, table)
-}
-
-// attachZones reverses detachZones. An unreadable table leaves the times in UTC.
+// attachZones moves the zones in [extZones] back into a record and its preceding chunks. An unreadable table leaves the
+// times in UTC.
 func attachZones(r *handoff.Record, chunks [][]byte) {
 	if r.Ext[extZones] == nil {
 		return
@@ -116,7 +77,11 @@ func (f rewriter) record(r *handoff.Record, chunks [][]byte) {
 		r.Timers[i].Body = f.body(r.Timers[i].Body)
 	}
 
-	f.outbox(&r.Outbox)
+	for i := range r.Outbox {
+		request := &r.Outbox[i].Request
+		request.Body = f.body(request.Body)
+	}
+
 	f.chain(r, chunks)
 
 	if b, ok := r.Ext[extChunks]; ok {
@@ -163,19 +128,8 @@ func (f rewriter) residue(r schema.Residue) []byte {
 	return r
 }
 
-func (f rewriter) outbox(list *[]handoff.Outgoing) {
-	for i := range *list {
-		request := &(*list)[i].Request
-		request.Body = f.body(request.Body)
-	}
-}
-
 func (f rewriter) body(b handoff.Body) handoff.Body {
-	switch {
-	case b.Codec != handoff.CodecMsgpack:
-	case b.Name == OutboxMessage:
-		b.Bytes = amend(b.Bytes, f.outbox)
-	default:
+	if b.Codec == handoff.CodecMsgpack {
 		b.Bytes = f(b.Bytes)
 	}
 

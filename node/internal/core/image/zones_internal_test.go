@@ -13,7 +13,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-func TestZonesAreDetachedForLegacyPeers(t *testing.T) {
+// The golden file has the entry that Segue 0.2.0 to 0.7.0 write for this record.
+func TestDetachedZonesAreAttached(t *testing.T) {
 	type event struct{ At time.Time }
 
 	encode := func(v any) []byte {
@@ -43,37 +44,17 @@ func TestZonesAreDetachedForLegacyPeers(t *testing.T) {
 		Ext: map[string][]byte{extChunks: encode([][]byte{chunk}), extTimers: encode(map[string]handoff.Body{"b": body(7)})},
 	}
 
-	x, c := newTestCodec(NewKind(kind))
-	peer := handoff.Peer{Node: segue.NodeID{1}, Inc: 1}
-	x.Introduced(peer.Node, map[string][]byte{})
+	r := want
+	rewriter(wire.StripZones).record(&r, nil)
 
-	for _, to := range []Audience{x.Peer(peer), Opaque()} {
-		r := want
-		if err := x.adapt(&r, to, nil); err != nil || wire.MayHaveZones(encode(r)) || r.Pieces == want.Pieces {
-			t.Fatalf("the record still has zones or its old hash: %+v, %v", r, err)
-		}
-
-		wiretest.Golden(t, "time-zones", r.Ext[extZones])
-
-		attachZones(&r, nil)
-		if !cmp.Equal(want, r) {
-			t.Errorf("zones attached again (-want +got):\n%s", cmp.Diff(want, r))
-		}
+	if wire.MayHaveZones(encode(r)) || r.Pieces == want.Pieces {
+		t.Fatalf("the record still has zones or its old hash: %+v", r)
 	}
 
-	forwarded, reply := body(1), body(1)
-	outbox := handoff.Body{Name: OutboxMessage, Codec: handoff.CodecMsgpack, Bytes: encode(want.Outbox)}
+	r.Ext[extZones] = wiretest.Read(t, "time-zones")
 
-	x.AdaptRequest(x.Peer(peer), segue.Address{}, &forwarded)
-	x.StripZones(peer.Node, &outbox)
-
-	for _, b := range []*handoff.Body{&forwarded, &outbox, x.AdaptReply(c, x.Peer(peer), handoff.ClientID{}, &reply)} {
-		if b == nil || wire.MayHaveZones(b.Bytes) {
-			t.Errorf("a body for 0.1.0 = %v, want it in UTC", b)
-		}
-	}
-
-	if x.StripZones(segue.NodeID{2}, &reply) || !wire.MayHaveZones(reply.Bytes) {
-		t.Error("a body for a current peer lost its zone")
+	attachZones(&r, nil)
+	if !cmp.Equal(want, r) {
+		t.Errorf("zones attached again (-want +got):\n%s", cmp.Diff(want, r))
 	}
 }

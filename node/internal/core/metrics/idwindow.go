@@ -52,11 +52,7 @@ func (w *IDWindow) report(e handoff.IDEviction) {
 		return
 	}
 
-	remedy := "raise Limits.OnceIDs of the kind, or spread the load over more processes"
-	if e.OldPeer {
-		remedy = "upgrade Segue on the node that receives the process"
-	}
-
 	w.log.Warn("deduplication window shrank; older retries will run again",
-		"process", e.Process.String(), "window", e.Window.Round(time.Millisecond), "remedy", remedy)
+		"process", e.Process.String(), "window", e.Window.Round(time.Millisecond),
+		"remedy", "raise Limits.OnceIDs of the kind, or spread the load over more processes")
 }

@@ -149,7 +149,7 @@ func (r *run) skip(addr segue.Address, why error) error {
 
 	unread := handoff.Record{Kind: addr.Kind, Codec: handoff.CodecLost, Ext: map[string][]byte{handoff.ExtPoisoned: []byte(unreadReason)}}
 
-	sealed, err := unread.SealLarge(nil, 0)
+	sealed, err := unread.Seal(nil, 0)
 	if err != nil {
 		return err
 	}

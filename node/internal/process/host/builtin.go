@@ -15,16 +15,16 @@ import (
 // The reserved messages, besides those of package handoff, such as [handoff.MessageReset]. They are part of the
 // wire format. No kind can define them, and no gateway can send them, since its bodies are JSON.
 const (
-	OutboxMessage    = image.OutboxMessage // the reply lists the undelivered messages
-	SentMessage      = "$sent"             // the body lists the IDs of delivered messages
-	AttemptMessage   = "$try"              // the body is an [Attempt], the reply a timer's ID
-	ListDeadMessage  = "$dead"             // the reply is a list of [DeadLetter]
-	EditDeadMessage  = "$dead-edit"        // the body is a [deadletter.Edit], the reply a [deadletter.Edited]
-	ProbationMessage = "$probation"        // the body is a [ProbationStep]
-	ActivateMessage  = "$activate"         // retries an activation hook that is suspected of a crash
-	LoadMessage      = "$load"             // creates a process with its kind's loader, for a query, which cannot write
-	RewriteMessage   = "$rewrite"          // a command after which the process is stored and mirrored whole
-	CaptureMessage   = "$state"            // the reply is the state, or a [CaptureOffer]
+	OutboxMessage    = "$outbox"    // the reply lists the undelivered messages
+	SentMessage      = "$sent"      // the body lists the IDs of delivered messages
+	AttemptMessage   = "$try"       // the body is an [Attempt], the reply a timer's ID
+	ListDeadMessage  = "$dead"      // the reply is a list of [DeadLetter]
+	EditDeadMessage  = "$dead-edit" // the body is a [deadletter.Edit], the reply a [deadletter.Edited]
+	ProbationMessage = "$probation" // the body is a [ProbationStep]
+	ActivateMessage  = "$activate"  // retries an activation hook that is suspected of a crash
+	LoadMessage      = "$load"      // creates a process with its kind's loader, for a query, which cannot write
+	RewriteMessage   = "$rewrite"   // a command after which the process is stored and mirrored whole
+	CaptureMessage   = "$state"     // the reply is the state, or a [CaptureOffer]
 
 	inspectMessage = "segue.copy" // reserved only for the node-local client [handoff.ClientCopy]
 )

@@ -32,7 +32,7 @@ func Standalone(kinds []*kind.Kind, registry *schema.Registry, now clock.Clock, 
 	set := kind.NewSet(kinds)
 
 	return Config{
-		Kinds: set, Registry: registry, Images: &image.Codec{Kinds: set.ImageKinds(), Now: now, Time: clustertime.System, Log: log},
+		Kinds: set, Registry: registry, Images: &image.Codec{Kinds: set.ImageKinds(), Now: now, Time: clustertime.System},
 		Pending: pending.NewTable(), Offers: &bulk.Offers{}, Parked: &parking.Registry{}, Clock: now, Log: log,
 	}
 }

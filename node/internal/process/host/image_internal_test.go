@@ -34,7 +34,6 @@ type (
 // The peers of a test host.
 var (
 	currentPeer = handoff.Peer{Node: segue.NodeID{2}, Inc: 2}
-	legacyPeer  = handoff.Peer{Node: segue.NodeID{3}, Inc: 3}
 	unknownPeer = handoff.Peer{Node: segue.NodeID{4}, Inc: 4} // defines no kind
 )
 
@@ -57,9 +56,7 @@ func newTestHost(t *testing.T, kinds ...kind.Kind) *Host {
 	Operator.Register(h, cfg)
 	h.OutboxReady = func(segue.Address) {}
 	h.images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
-	h.images.Introduced(legacyPeer.Node, map[string][]byte{})
 	check(t, h.Negotiate(currentPeer, registry.Manifests()))
-	check(t, h.Negotiate(legacyPeer, registry.Manifests()))
 
 	d, err := handoff.NewDriver(handoff.Config{
 		Self: handoff.Peer{Node: segue.NodeID{1}, Inc: 1}, Shards: 1, Host: h, Arbiter: &plane{},
@@ -182,7 +179,7 @@ func (s specimen) process(t *testing.T) (*Host, *process) {
 
 	h := newTestHost(t, testKinds...)
 	r := s.record(t, h.kinds[s.addr().Kind])
-	sealed, err := r.SealLarge(nil, 1)
+	sealed, err := r.Seal(nil, 1)
 	check(t, err)
 
 	e := &handoff.Effect{Process: s.addr(), Record: sealed}
@@ -257,9 +254,7 @@ func afterTurn(to handoff.Peer, set handoff.Effect) func(*testing.T, *Host, *pro
 
 var ways = []way{
 	{name: "peer", in: activated, out: frozenFor(currentPeer, false)},
-	{name: "legacy", in: activated, out: frozenFor(legacyPeer, false)},
 	{name: "parking", in: activated, out: frozenFor(currentPeer, true)},
-	{name: "parking-legacy", in: activated, out: frozenFor(legacyPeer, true)},
 	{name: "parking-opaque", in: activated, out: frozenFor(unknownPeer, true)},
 	{name: "mirror", in: merged, without: []string{"lost"}, out: afterTurn(currentPeer, handoff.Effect{Seal: true})},
 	{name: "store", in: fetched, without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true, Whole: true})},
@@ -303,8 +298,11 @@ var ways = []way{
 	}},
 }
 
-// The golden files were written by Segue 0.2.0. They hold one record of each way, and for each
-// condition a digest of all specimens.
+// detaching lists the ways on which Segue 0.2.0 to 0.7.0 move time zones to an entry of the record.
+var detaching = []string{"parking-opaque", "checkpoint", "backup"}
+
+// The golden files hold one record of each way, and for each condition a digest of all specimens. They were written by
+// Segue 0.2.0, except for those of the [detaching] ways.
 func TestImagesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 
@@ -333,8 +331,13 @@ func TestImagesKeepTheirBytes(t *testing.T) {
 				digests = sum.Sum(digests)
 			}
 
-			wiretest.Golden(t, "image-"+w.name, encode(specimen{condition: "live", timers: true, outbox: true, zones: true}))
-			wiretest.Golden(t, "image-"+w.name+"-digests", digests)
+			name := "image-" + w.name
+			if slices.Contains(detaching, w.name) {
+				name += "-zoned"
+			}
+
+			wiretest.Golden(t, name, encode(specimen{condition: "live", timers: true, outbox: true, zones: true}))
+			wiretest.Golden(t, name+"-digests", digests)
 		})
 	}
 }

@@ -158,7 +158,7 @@ const CaptureOffer = "$state.offer"
 // capture replies with the state. The caller redacts it, so that the process does not wait for that.
 func (h *Host) capture(p *process, e *handoff.Effect) handoff.Ran {
 	body, err := codec.EncodeReply(p.kind.State, p.State, &e.Request.Body, 0)
-	if err == nil && len(body.Bytes) > handoff.MaxRecord {
+	if err == nil && len(body.Bytes) > wire.MaxRecord {
 		body.Name = CaptureOffer
 		body.Bytes, err = wire.Marshal(h.offers.Add(h.self.Node, body.Bytes))
 	}

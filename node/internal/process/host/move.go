@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
@@ -93,7 +92,7 @@ func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Se
 		record, err = h.images.EncodeRecord(&p.Content, to, env)
 	}
 
-	return record, cmp.Or(err, to.CheckSize(p.Addr, record.Bytes))
+	return record, err
 }
 
 // activate builds a process from the record that a source sent or, without one, from the local copy.

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 
@@ -221,11 +221,7 @@ func TestContentSurvivesEveryWay(t *testing.T) {
 
 				for _, s := range specimensOf(condition) {
 					out, large := w.out, s.chunks && condition == "live"
-					if large && s.zones && strings.HasSuffix(w.name, "legacy") {
-						continue // Segue 0.1.0 receives chunks in UTC
-					}
-
-					if large && (w.name == "peer" || w.name == "legacy") {
+					if large && w.name == "peer" {
 						out = liveCopy
 					}
 
@@ -244,6 +240,27 @@ func TestContentSurvivesEveryWay(t *testing.T) {
 					}
 				}
 			})
+		}
+	}
+}
+
+// Segue 0.2.0 wrote these records, with their times in UTC and the zones in an entry. A node of 0.1.0 may have stored the legacy ones.
+func TestRecordsWithDetachedZonesAreRead(t *testing.T) {
+	t.Parallel()
+
+	s := specimen{condition: "live", timers: true, outbox: true, zones: true}
+
+	for _, w := range append([]way{{name: "legacy", in: activated}, {name: "parking-legacy", in: activated}}, ways...) {
+		if w.out != nil && !slices.Contains(detaching, w.name) {
+			continue
+		}
+
+		h, p := s.process(t)
+		want := contentsOf(t, h, p)
+
+		h, p = w.in(t, s, [][]byte{wiretest.Read(t, "image-"+w.name)})
+		if diff := cmp.Diff(want, contentsOf(t, h, p), cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", w.name, diff)
 		}
 	}
 }

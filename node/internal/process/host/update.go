@@ -74,9 +74,6 @@ func (u *update) finish(res *handoff.Ran) {
 	}
 
 	e := u.e
-	if e.Mode == handoff.Exec { // the source relays the reply
-		u.h.images.StripZones(u.to.Node, &res.Reply.Body)
-	}
 
 	if u.p.adopted {
 		u.p.adopted = false
@@ -110,7 +107,7 @@ func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
 
 	sealed, err := u.sealFor(to, res)
 	if err == nil {
-		err = to.CheckResult(u.p.Addr, sealed.Bytes, res.Reply.Body.Bytes)
+		err = image.CheckReply(u.p.Addr, res.Reply.Body.Bytes)
 	}
 
 	if err != nil {

@@ -219,7 +219,7 @@ func (d *Description) measure(p host.Process, c *image.Content) {
 	if err := c.CheckState(wire.MaxState); err != nil {
 		d.Reason = cmp.Or(d.Reason, "the state cannot be encoded: "+disclose(p, err.Error()))
 	} else if d.Tag == "" { // the state may be too large to show, so estimate: encoding would stall the process
-		d.Bytes, _ = wire.Weigh(c.State, sizeSamples)
+		d.Bytes = wire.Weigh(c.State, sizeSamples)
 	} else if b, err := p.Kind().State.Encode(c.State); err == nil {
 		d.Bytes = len(b)
 	}

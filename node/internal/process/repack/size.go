@@ -32,7 +32,7 @@ func measure(x host.Process, samples int) memlimit.Size {
 		return s
 	}
 
-	s.Root, _ = wire.Weigh(x.State, samples)
+	s.Root = wire.Weigh(x.State, samples)
 	s.Encoded = s.Root
 
 	if x.HasContainers() {

@@ -126,16 +126,15 @@ func estimateIdle(p *host.Entry) stateSize {
 // A stateSize is a quick estimate of a process's record.
 type stateSize struct {
 	Bytes  int  // estimated size; excludes containers if the state is decoded
-	Long   bool // a list or map in it may have too many entries for Segue 0.1.0
 	Cyclic bool // a cycle was found within the first sizeSamples values of the state
 }
 
 // suspicious reports whether the process needs an exact measurement.
-func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Long || w.Cyclic }
+func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Cyclic }
 
 func estimateSize(p *host.Entry) (w stateSize) {
 	if p.State != nil {
-		w.Bytes, w.Long = wire.Weigh(p.State, sizeSamples)
+		w.Bytes = wire.Weigh(p.State, sizeSamples)
 		w.Cyclic = wire.Recursive(reflect.TypeOf(p.State)) && wire.ClassOf(p.CheckState(sizeSamples)) == wire.Depth
 
 		return w

@@ -293,12 +293,6 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		}
 	}
 
-	if err := x.svc.Images.Peer(x.to).CheckSize(addr, out.record); err != nil {
-		x.fail(k, failureOf(addr, err))
-
-		return out, false, nil
-	}
-
 	if x.comparer != nil {
 		out.replays, err = x.comparer.begin(ctx, &subject{addr: addr, record: &c.Record, sent: out.record})
 	}

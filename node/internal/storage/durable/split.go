@@ -57,7 +57,7 @@ func (s *layouts) plan(j *job, budget int64) {
 
 		return
 	case j.Op != handoff.WriteSnapshot || j.chain != nil || j.vouches ||
-		j.Session != 0 || size < handoff.MinPatched || size > handoff.MaxRecord:
+		j.Session != 0 || size < handoff.MinPatched || size > wire.MaxRecord:
 		s.forget(j.Process)
 
 		return
