@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,7 +82,15 @@ func TestDeadlines(t *testing.T) {
 		},
 		"silence after WELCOME": {
 			begin: func(c *testCluster) {
-				dialed(c, func(conn net.Conn) net.Conn { return &silent{Conn: conn, frames: 1} })
+				var welcomed atomic.Bool
+
+				dialed(c, func(conn net.Conn) net.Conn {
+					if welcomed.Swap(true) {
+						return &silent{Conn: conn} // RESUME gets no answer either
+					}
+
+					return &silent{Conn: conn, frames: 1}
+				})
 			},
 			reason: "the stream was lost", limits: limits{time.Second, 2 * time.Second},
 		},

@@ -34,7 +34,7 @@ func newFullNode(t *testing.T) *Node {
 func TestEveryPeerRequestHasAHandler(t *testing.T) {
 	t.Parallel()
 
-	want := []peer.Method{peer.MethodAbandon} // only older versions serve it
+	want := []peer.Method{peer.MethodAbandon}
 	if got := newFullNode(t).core.Mux.Unserved(); !slices.Equal(got, want) {
 		t.Errorf("the methods %v have no handler, want %v", got, want)
 	}

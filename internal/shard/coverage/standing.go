@@ -1,7 +1,7 @@
 package coverage
 
 // A Standing describes a copy on a restarted node's disk, so that the leader can choose among the copies of a shard.
-// It is part of the wire format. A node of Segue 0.5.0 or earlier reports none, which reads as the zero value.
+// It is part of the wire format.
 type Standing struct {
 	Position Position `msgpack:"p,omitempty"`
 

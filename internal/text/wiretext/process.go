@@ -51,10 +51,9 @@ func CutStateKept(description string) (cause string, kept bool) {
 }
 
 // InvalidState begins the error for a repair whose result is invalid.
+//
+// Kept for 0.7.0: that release takes a patch that is refused with another text for one that the owner cannot decode.
 const InvalidState = "invalid state for"
-
-// IsInvalidState recognizes [InvalidState].
-func IsInvalidState(detail string) bool { return strings.Contains(detail, InvalidState) }
 
 // BackupRunning begins the error of a node that takes part in another backup.
 const BackupRunning = "another backup is running"

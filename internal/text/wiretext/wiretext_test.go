@@ -43,7 +43,6 @@ func TestTextsAreAsReleased(t *testing.T) {
 		"poison":     {wiretext.PoisonRequest, wiretext.IsPoisonRequest},
 		"crash":      {wiretext.HandlerCrash("add"), func(s string) bool { return wiretext.IsHandlerCrash(s, "add") }},
 		"backup":     {wiretext.BackupRunning, wiretext.IsBackupRunning},
-		"invalid":    {wiretext.InvalidState, wiretext.IsInvalidState},
 		"delivery":   {string(wiretext.DoubtfulDelivery), wiretext.DoubtfulDelivery.Begins},
 		"sender":     {string(wiretext.DoubtfulSender), wiretext.DoubtfulSender.Begins},
 		"recovered": {"cause; " + segue.ErrPanicRecovered.Error(), func(s string) bool {

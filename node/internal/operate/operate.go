@@ -105,10 +105,8 @@ func New(cfg *Config, b Below) *Subsystem {
 	rewriter := newRewriter(b)
 	monitor := newMonitor(b, s.Backups, rewriter, checkpoint)
 	unblocker := &unblock.Service{
-		Cluster:   c.Cluster,
 		Host:      b.Process.Host,
 		Lifecycle: c.Lifecycle,
-		Peers:     c.Peers,
 		Rescuer:   b.Storage.Rescuer,
 		Monitor:   monitor,
 		Log:       c.Log,

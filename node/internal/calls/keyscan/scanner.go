@@ -88,8 +88,6 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 		switch {
 		case errors.Is(err, errScanStopped):
 			return nil
-		case errors.Is(err, segue.ErrUnsupported):
-			return fmt.Errorf("a node with an older version of Segue cannot list its processes: %w", err)
 		case peer.Permanent(err):
 			return fmt.Errorf("failed to list the processes with the prefix %.40q: %w", prefix, err)
 		case sc.Lifecycle.Err() != nil && len(left) > 0:

@@ -2,8 +2,6 @@ package outbox
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -16,7 +14,7 @@ import (
 func (ob *Service) DeadLetters(ctx context.Context, sender segue.Address) ([]byte, error) {
 	reply, err := ob.Router.Read(ctx, sender, host.ListDeadMessage)
 
-	return reply.Bytes, explainUnsupported(sender, err)
+	return reply.Bytes, err
 }
 
 // EditDeadLetters adds, retries or discards dead letters of a process.
@@ -31,15 +29,5 @@ func (ob *Service) EditDeadLetters(ctx context.Context, sender segue.Address, ed
 		err = wire.UnmarshalOpen(reply.Bytes, &done, codec.Limits())
 	}
 
-	return done, explainUnsupported(sender, err)
-}
-
-// explainUnsupported replaces the error of an owner that predates dead letters.
-func explainUnsupported(sender segue.Address, err error) error {
-	if errors.Is(err, segue.ErrUnknownMessage) {
-		err = fmt.Errorf("the owner of %s runs a version of Segue without dead letters; upgrade or drain it: %w",
-			sender, segue.ErrUnsupported)
-	}
-
-	return err
+	return done, err
 }

@@ -2,7 +2,6 @@ package outbox
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -131,11 +130,6 @@ func (s *Surveyor) owners() (owned map[segue.NodeID][]segue.ShardID, err error) 
 // ask returns the messages of an owner, or an error unless they are complete for its shards.
 func (s *Surveyor) ask(ctx context.Context, owner segue.NodeID, shards []segue.ShardID) (*SurveyResponse, error) {
 	a, err := OpOutboxes.Ask(ctx, s.Peers, owner, &SurveyRequest{})
-	if errors.Is(err, segue.ErrUnsupported) {
-		// An older version of Segue cannot be surveyed. Receivers forget the IDs of its messages after a fixed time.
-		return &SurveyResponse{}, nil
-	}
-
 	if err != nil {
 		return nil, err
 	}

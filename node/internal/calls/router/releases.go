@@ -87,8 +87,8 @@ func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (
 	if n != needsNothing {
 		switch p := rt.prospect(ctx, q, n); {
 		// The owner forwards the request, or refuses it until its process has moved. The whole shard may take longer, or wait
-		// for the turn that makes this call. Segue 0.6.0 would run a request whose fields it lacks.
-		case p == ahead.Moving && (n == needsHandler || (q.Handler != nil && offer.Steps != nil)):
+		// for the turn that makes this call.
+		case p == ahead.Moving && (n == needsHandler || q.Handler != nil):
 			q.early = true
 
 			return q.Body, nil

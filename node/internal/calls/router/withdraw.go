@@ -54,7 +54,7 @@ func (rt *Router) withdrawRemote(ctx context.Context, owner segue.NodeID, addr s
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 		defer cancel()
 
-		_, _ = OpWithdraw.Ask(ctx, rt.Peers, owner, w) // best effort; Segue 0.4.0 lacks the method
+		_, _ = OpWithdraw.Ask(ctx, rt.Peers, owner, w) // best effort
 	}()
 }
 

@@ -33,8 +33,7 @@ const anchorBit = 1 << 63
 func (p Position) Anchored() bool { return p.Epoch&anchorBit != 0 }
 
 // Toggle anchors a plain position to a generation, or makes an anchored one plain. A position that is anchored with one
-// generation and made plain with another belongs to no log. The generation therefore needs no field of its own, which Segue
-// 0.4.0 would refuse in a cursor.
+// generation and made plain with another belongs to no log. The generation therefore needs no field of its own in a cursor.
 func (p Position) Toggle(generation uint64) Position {
 	return Position{Epoch: p.Epoch ^ (generation | anchorBit), Number: p.Number}
 }

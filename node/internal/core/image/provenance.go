@@ -9,8 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extProvenance is the note with a [Provenance]. Its name is stored. It has the prefix of timers' periods, as a [Stamp]
-// does, because Segue 0.4.0 does not passivate a process with any other unknown note.
+// extProvenance is the note with a [Provenance]. Its name is stored. It has the prefix of timers' periods, as a [Stamp] does.
 const extProvenance = "period/\x00provenance"
 
 // A Provenance names the copy from which the state of a process stems. Each process of a retained copy has one, and so

@@ -11,8 +11,8 @@ import (
 // since their last read. Only kinds with streams have stamps.
 type Stamp string
 
-// The stamps. Their names are stored. They have the prefix of timers' periods, because Segue 0.4.0 keeps a process
-// with any unknown note from being passivated.
+// The stamps. Their names are stored. They have the prefix of timers' periods, which does not keep a process
+// from being passivated.
 const (
 	// Generation changes when the process is created, when its state is replaced outside a handler, and when it
 	// continues from a stored state that may lack writes.

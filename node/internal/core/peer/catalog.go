@@ -18,10 +18,10 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/wake"
 )
 
-// ExtCatalog is the entry of a node's introduction with its [Catalog]. Segue 0.2.0 sends none.
+// ExtCatalog is the entry of a node's introduction with its [Catalog].
 const ExtCatalog = "messages"
 
-// ExtOptions is the entry of a node's introduction with the options of its kinds. Segue 0.6.0 sends none.
+// ExtOptions is the entry of a node's introduction with the options of its kinds.
 const ExtOptions = "options"
 
 // greetInterval is the timeout of a round of connection attempts, and the pause after it.
@@ -58,7 +58,7 @@ type Catalogs struct {
 	outdated chan struct{} // signals Run that a member's catalog is missing
 
 	mu     sync.Mutex               // guards others
-	others map[segue.NodeID]Catalog // zero for a node of Segue 0.2.0
+	others map[segue.NodeID]Catalog // zero if it is unreadable
 }
 
 // NewCatalogs returns the catalogs of a node.
@@ -97,7 +97,7 @@ func (c *Catalogs) Introduced(id segue.NodeID, entries map[string][]byte) {
 
 // Differs reports whether a peer is known to have other messages than this node.
 func (c *Catalogs) Differs(id segue.NodeID) bool {
-	other, _ := c.of(id)
+	other := c.of(id)
 
 	return other.Release != "" && !maps.Equal(other.Heads, c.own.Heads)
 }
@@ -116,15 +116,13 @@ func (c *Catalogs) survey(name string, version schema.Version) []support {
 	list := []support{c.own.support(name, version)}
 
 	for _, m := range c.hosts() {
-		switch catalog, current := c.current(&m); {
-		case !current:
+		// The member may have restarted with another release since it sent its catalog.
+		if catalog := c.of(m.Node); catalog.Release == m.Release {
+			list = append(list, catalog.support(name, version))
+		} else {
 			list = append(list, unknown)
 
 			wake.Signal(c.outdated)
-		case catalog.Release == "":
-			list = append(list, c.legacySupport(m.Node, name, version))
-		default:
-			list = append(list, catalog.support(name, version))
 		}
 	}
 
@@ -137,21 +135,6 @@ func (c *Catalog) support(name string, version schema.Version) support {
 	}
 
 	return missing
-}
-
-// legacySupport infers the support of a node without a catalog from its manifests.
-func (c *Catalogs) legacySupport(id segue.NodeID, name string, version schema.Version) support {
-	head, hasContent := c.Peers.Head(id, name)
-	_, hasReply := c.Peers.Head(id, name+".reply")
-
-	switch {
-	case head < version:
-		return missing
-	case hasContent, hasReply:
-		return defined
-	}
-
-	return unknown
 }
 
 // hosts returns the members of other releases that can own shards, now or after their restart.
@@ -167,21 +150,12 @@ func (c *Catalogs) hosts() (list []ownership.Member) {
 	return list
 }
 
-func (c *Catalogs) of(id segue.NodeID) (Catalog, bool) {
+// of returns the zero value if the catalog of a peer is unknown.
+func (c *Catalogs) of(id segue.NodeID) Catalog {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	catalog, ok := c.others[id]
-
-	return catalog, ok
-}
-
-// current returns the catalog of a member. It reports false if none is known, or if the member has since restarted
-// with another release.
-func (c *Catalogs) current(m *ownership.Member) (Catalog, bool) {
-	catalog, ok := c.of(m.Node)
-
-	return catalog, ok && (catalog.Release == "" || catalog.Release == m.Release)
+	return c.others[id]
 }
 
 // Run connects to the members of other releases whenever a lookup has found a catalog missing, until ctx is done.

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/contract"
 )
 
-// ExtSteps is the entry of a node's introduction with its [contract.Steps]. Segue 0.6.0 sends none.
+// ExtSteps is the entry of a node's introduction with its [contract.Steps].
 const ExtSteps = "steps"
 
 // Contracts knows what the other nodes offer, from their introductions.
@@ -48,7 +48,7 @@ func (c *Contracts) Introduced(id segue.NodeID, entries map[string][]byte) {
 	c.others.Store(id, &Offer{Contract: theirs, Lacks: c.Own.Beyond(theirs), Exceeds: theirs.Beyond(c.Own)})
 }
 
-// Of returns the offer of a peer, or nil if it has not connected or runs Segue 0.2.0 or earlier.
+// Of returns the offer of a peer, or nil if it has not connected.
 func (c *Contracts) Of(id segue.NodeID) *Offer {
 	known, _ := c.others.Load(id)
 	offer, _ := known.(*Offer)

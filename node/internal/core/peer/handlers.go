@@ -12,7 +12,7 @@ import (
 // SharedWith returns a function that reports whether both this node and a peer have a handler. A peer whose catalog is
 // unknown is assumed to have every handler.
 func (c *Catalogs) SharedWith(id segue.NodeID) func(kindName, handler string) bool {
-	other, _ := c.of(id)
+	other := c.of(id)
 
 	return func(kindName, handler string) bool {
 		name := MessageName(kindName, handler)

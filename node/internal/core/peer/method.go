@@ -35,19 +35,22 @@ const (
 	MethodRank                          // observe its processes and rank them
 	MethodStalls                        // record the sender's stalled work
 	MethodRuns                          // count the runs of its handlers by shard
-	MethodAbandon                       // stop waiting for the hung turn of a process; only Segue 0.5.0 and earlier serve it
-	MethodUnmeasured                    // count the processes that MethodMeasure has yet to visit
-	MethodReadNext                      // run a query after the next change (a long poll)
-	MethodCensus                        // count its stored processes by schema version
-	MethodRewrite                       // rewrite some outdated processes of a shard
-	MethodWithdraw                      // skip a queued request whose caller has left
-	MethodAdmitted                      // confirm that it has admitted shards
-	MethodRetained                      // list, read or discard its retained copies
-	MethodProtection                    // report how it protects its state
-	MethodStore                         // report whether it can use its store
-	MethodReading                       // record the sender's measurements, and list the slow parts of the cluster
-	MethodUse                           // report whether it has clients, and which handlers it has called
-	MethodTestify                       // try to reach a third node, and report its own health
+	// MethodAbandon has no handler.
+	//
+	// Kept for 0.7.0: that release sends it before a reset, and expects "unsupported". The number must stay reserved.
+	MethodAbandon
+	MethodUnmeasured // count the processes that MethodMeasure has yet to visit
+	MethodReadNext   // run a query after the next change (a long poll)
+	MethodCensus     // count its stored processes by schema version
+	MethodRewrite    // rewrite some outdated processes of a shard
+	MethodWithdraw   // skip a queued request whose caller has left
+	MethodAdmitted   // confirm that it has admitted shards
+	MethodRetained   // list, read or discard its retained copies
+	MethodProtection // report how it protects its state
+	MethodStore      // report whether it can use its store
+	MethodReading    // record the sender's measurements, and list the slow parts of the cluster
+	MethodUse        // report whether it has clients, and which handlers it has called
+	MethodTestify    // try to reach a third node, and report its own health
 
 	MethodTwin     // return its copy of a process whose record is damaged at the sender
 	MethodArchive  // list, read or take the cluster's own backups

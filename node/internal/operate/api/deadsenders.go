@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -19,7 +18,7 @@ import (
 // DeadSendersResponse is the wire format of the response to [OpDeadSenders].
 type DeadSendersResponse struct {
 	Processes []string         `msgpack:"p"`
-	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // messages that their receiver keeps refusing; Segue 0.2.0 omits them
+	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // messages that their receiver keeps refusing
 }
 
 // narrow removes the senders and the waiting messages that a filter excludes.
@@ -112,35 +111,12 @@ func (s *deadSearch) nodes() (nodes []segue.NodeID) {
 	return nodes
 }
 
-// ask requests the matching senders from one node. If the list may be incomplete, it returns both the list and an
-// error.
-func (s *deadSearch) ask(ctx context.Context, _ int, node segue.NodeID) (*DeadSendersResponse, error) {
-	a, err := OpDeadSenders.Ask(ctx, s.b.Peers, node, &s.Filter)
-	if !errors.Is(err, segue.ErrBadRequest) {
-		return a, err
-	}
-
-	// A node before Segue 0.4.0 rejects a filter with any field set. Ask for everything, and filter here.
-	a, err = OpDeadSenders.Ask(ctx, s.b.Peers, node, &deadletter.Filter{})
-	if err != nil {
-		return nil, err
-	}
-
-	if len(a.Waiting) > admin.MaxDeadLetters || (s.only == "" && len(a.Processes) > admin.MaxDeadLetters) {
-		err = fmt.Errorf("node %s runs a version of Segue that lists only its first %d senders; "+
-			"resolve those and repeat, or upgrade it: %w",
-			s.b.Peers.NameOf(node), admin.MaxDeadLetters, segue.ErrRefused)
-	}
-
-	a.narrow(&s.Filter)
-
-	return a, err
-}
-
 // page returns the first senders in order, and the sender with which the next page begins, if any. With
 // an error they are those of the nodes that answered.
 func (s *deadSearch) page(ctx context.Context) (page DeadSendersResponse, next string, err error) {
-	answers, err := peer.All(ctx, s.nodes(), s.ask)
+	answers, err := peer.All(ctx, s.nodes(), func(ctx context.Context, _ int, node segue.NodeID) (*DeadSendersResponse, error) {
+		return OpDeadSenders.Ask(ctx, s.b.Peers, node, &s.Filter)
+	})
 
 	for _, a := range answers {
 		if a != nil {

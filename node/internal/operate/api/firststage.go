@@ -35,12 +35,6 @@ func (b *Backend) canaryStage(ctx context.Context, req *rollout.Request, process
 			len(processes), ownership.MaxNoteLen, segue.ErrBadRequest)
 	}
 
-	// The leader reads the chosen shards from a note, and any member may become the leader. Segue 0.4.0 introduced
-	// both that note and the traffic request, so the request detects members that would ignore the note.
-	if _, err := b.Gates.Traffic(ctx); errors.Is(err, segue.ErrUnsupported) {
-		return chosen, fmt.Errorf("a canary needs Segue 0.4.0 or later on every node; start this rollout without one: %w", segue.ErrRefused)
-	}
-
 	req.Stages = withCanaryStage(req.Stages, len(chosen.Shards), int(b.Cluster.Shards()))
 
 	return chosen, nil

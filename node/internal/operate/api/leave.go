@@ -46,10 +46,6 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 	}
 
 	_, err = OpLeave.Ask(ctx, b.Peers, node, &LeaveRequest{m.Incarnation})
-	if errors.Is(err, segue.ErrUnsupported) {
-		err = fmt.Errorf("%w: its version of Segue leaves only on SIGTERM", err)
-	}
-
 	if err != nil {
 		return m, err
 	}

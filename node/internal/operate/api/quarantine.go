@@ -144,7 +144,6 @@ func (b *Backend) find(ctx context.Context, addr segue.Address) (p admin.Process
 // ResetProcess implements [httpapi.AdminBackend].
 func (b *Backend) ResetProcess(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	addr, _ = b.Names.Canonical(addr)
-	b.Unblock.PrepareReset(ctx, addr)
 
 	q := b.Router.Acquire()
 	q.Addr, q.Body = addr, handoff.Body{Name: handoff.MessageReset}

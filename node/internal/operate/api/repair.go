@@ -96,13 +96,7 @@ func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin
 
 // PatchProcess implements [httpapi.AdminBackend].
 func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
-	res, err := b.edit(ctx, process, r.Patch, operator.Repair{Patch: true, Tag: r.ETag, DryRun: r.DryRun})
-	if errors.Is(err, segue.ErrBadRequest) && !wiretext.IsInvalidState(err.Error()) { // the owner cannot decode the request
-		err = fmt.Errorf(`the owner of %s runs a version of Segue that cannot patch; upgrade it, or use "segue processes put": %w`,
-			process, segue.ErrRefused)
-	}
-
-	return res, err
+	return b.edit(ctx, process, r.Patch, operator.Repair{Patch: true, Tag: r.ETag, DryRun: r.DryRun})
 }
 
 // edit replaces or patches the state of a process. It first previews the changes in a read-only turn, because the

@@ -3,8 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -44,8 +42,7 @@ func (b *Backend) WatchTrouble(ctx context.Context) {
 	}
 }
 
-// announce sends the counts to all other members. It ignores errors: the next announcement replaces a lost one,
-// and older versions of Segue do not support the request.
+// announce sends the counts to all other members. It ignores errors: the next announcement replaces a lost one.
 func (b *Backend) announce(ctx context.Context, counts *turnstats.FaultCounts) {
 	others := b.membersWhere(func(m *ownership.Member) bool { return m.Node != b.Cluster.ID() })
 	askEach(ctx, b.Peers, others, troubleTimeout, OpFaultCounts, counts, func(string, *struct{}) {})
@@ -142,13 +139,9 @@ func askEach[Q, A any](
 	})
 
 	for i, err := range errs {
-		switch {
-		case err == nil:
+		if err == nil {
 			use(members[i].Name, answers[i])
-		case errors.Is(err, segue.ErrUnsupported):
-			failures = append(failures, fmt.Sprintf("%s runs an older version of Segue, which does not report on its processes",
-				members[i].Name))
-		default:
+		} else {
 			failures = append(failures, err.Error())
 		}
 	}

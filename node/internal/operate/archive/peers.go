@@ -117,12 +117,7 @@ func (k *Keeper) survey(ctx context.Context) *survey {
 	defer cancel()
 
 	answers, _ := peer.All(limited, members, func(ctx context.Context, _ int, m ownership.Member) (*Response, error) {
-		a, err := k.ask(ctx, m.Node, &Request{})
-		if errors.Is(err, segue.ErrUnsupported) { // Segue 0.6.0 keeps no backups
-			return &Response{}, nil
-		}
-
-		return a, err
+		return k.ask(ctx, m.Node, &Request{})
 	})
 
 	s := &survey{}

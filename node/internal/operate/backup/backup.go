@@ -44,10 +44,9 @@ type run struct {
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
 
-	batched   bool              // set before the first round
-	singles   chan struct{}     // likewise; a semaphore for the copies that a job does not wait for
-	saves     chan *bulk.Window // likewise; holds the window for [Request].Save, except while a batch waits for room in it
-	unbatched sync.Map          // the owners that refuse [Request].Save, by node ID
+	batched bool              // set before the first round
+	singles chan struct{}     // likewise; a semaphore for the copies that a job does not wait for
+	saves   chan *bulk.Window // likewise; holds the window for [Request].Save, except while a batch waits for room in it
 
 	mu     sync.Mutex // guards the fields below
 	shards []shardRun
@@ -145,10 +144,6 @@ func (r *run) prepare() (header backupfile.Header, err error) {
 		r.losses, err = s.losses(r.ctx)
 	} else { // a job may follow a crash at once
 		r.losses, err = s.settledLosses(r.ctx)
-	}
-
-	if err == nil && len(r.losses.shards) > 0 {
-		err = s.require(r.ctx, &Request{Recovers: true}, "back up a cluster with unaccepted losses")
 	}
 
 	if err != nil {

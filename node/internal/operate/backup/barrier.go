@@ -30,7 +30,7 @@ type HoldRequest struct {
 	Backup string `msgpack:"b"`
 	End    bool   `msgpack:"e"`
 	// Weak is set while a [Job] waits for a [Feed]. Its barrier then gives way to any other backup, and to a message that it would delay
-	// for long, because the coordinator's release is still being tested. Segue 0.6.0 refuses the field.
+	// for long, because the coordinator's release is still being tested.
 	Weak bool `msgpack:"w,omitempty"`
 }
 

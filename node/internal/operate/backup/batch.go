@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -129,8 +128,7 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 
 	var saved []operator.BackupReply
 
-	_, single := r.unbatched.Load(owner)
-	single = single || !r.batched
+	single := !r.batched
 
 	for i, addr := range batch {
 		if len(saved) == 0 && !single {
@@ -139,8 +137,6 @@ func (r *run) copyBatch(owner segue.NodeID, batch []segue.Address) error {
 
 			if err == nil {
 				saved = a.Saved
-			} else if errors.Is(err, segue.ErrBadRequest) {
-				r.unbatched.Store(owner, true)
 			}
 		}
 

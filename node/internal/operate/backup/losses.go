@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
 
 // afterAll sorts after every address.
@@ -97,21 +96,4 @@ func (s *Service) noLossSince(ctx context.Context, before losses) error {
 	}
 
 	return err
-}
-
-// require returns an error if any node is too old for a capability probe.
-func (s *Service) require(ctx context.Context, probe *Request, what string) error {
-	return retry(ctx, func(ctx context.Context) error {
-		_, err := peer.All(ctx, s.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
-			a, err := ask(ctx, s.Peers, node, probe)
-			if errors.Is(err, segue.ErrBadRequest) {
-				err = fmt.Errorf("node %s runs a version of Segue that cannot %s; upgrade or stop it first: %w",
-					s.Peers.NameOf(node), what, segue.ErrRefused)
-			}
-
-			return a, err
-		})
-
-		return err
-	})
 }

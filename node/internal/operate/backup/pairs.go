@@ -1,16 +1,12 @@
 package backup
 
 import (
-	"context"
-	"crypto/rand"
-	"errors"
 	"maps"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/image"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
@@ -96,24 +92,4 @@ func (t *taken) link(name string, receiver *taken, self bool) {
 	t.together = append(t.together, name)
 	receiver.resent = append(receiver.resent, saved...)
 	receiver.withdrawn = append(receiver.withdrawn, current...)
-}
-
-// rewindSalt returns the random value from which one restore derives new IDs for the messages that it resends; see
-// [operator.Rewind]. It returns "" if a node's version of Segue does not support that.
-func (s *Service) rewindSalt(ctx context.Context) (string, error) {
-	err := retry(ctx, func(ctx context.Context) error {
-		_, err := peer.All(ctx, s.Peers.Hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
-			return ask(ctx, s.Peers, node, &Request{Rewinds: true})
-		})
-
-		return err
-	})
-	if errors.Is(err, segue.ErrBadRequest) {
-		s.Log.WarnContext(ctx,
-			"a node runs an older version of Segue; failed messages between restored processes may be repeated or skipped")
-
-		return "", nil
-	}
-
-	return rand.Text(), err
 }

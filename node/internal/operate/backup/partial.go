@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 
@@ -34,7 +35,7 @@ type partial struct {
 	removed   map[segue.Address]bool // those of them, once all are deleted
 	checked   *check                 // of the preceding dry run; nil if there was none
 	losses    losses
-	salt      string // yields new IDs for resent messages; empty if a node lacks [operator.Rewind]
+	salt      string // yields new IDs for resent messages; see [operator.Rewind]
 
 	// These are guarded by the lock of the restore until all processes are staged.
 
@@ -60,7 +61,7 @@ type taken struct {
 
 // newPartial checks the selection, and that the cluster can restore it.
 func (r *restore) newPartial(ctx context.Context) (p *partial, err error) {
-	p = &partial{restore: r, taken: map[segue.Address]*taken{}}
+	p = &partial{restore: r, taken: map[segue.Address]*taken{}, salt: rand.Text()}
 
 	p.overwrite, err = overwriteOf(r.options.Select)
 	if err != nil {
@@ -76,16 +77,6 @@ func (r *restore) newPartial(ctx context.Context) (p *partial, err error) {
 	if err == nil && r.options.Select.RemoveCreated {
 		err = r.svc.mayRemove(&r.in.Header)
 	}
-
-	if err != nil {
-		return nil, err
-	}
-
-	if err := r.svc.require(ctx, &Request{Recovers: true}, "restore into a running cluster"); err != nil {
-		return nil, err
-	}
-
-	p.salt, err = r.svc.rewindSalt(ctx)
 
 	return p, err
 }
@@ -386,9 +377,7 @@ func (p *partial) releaseAll(ctx context.Context, progress func(uint64)) error {
 
 func (p *partial) releaseOne(ctx context.Context, addr segue.Address, t *taken) error {
 	q := &operator.RecoverStep{Step: operator.RestoreStep{Action: operator.Release, Since: p.since}, Together: t.together}
-	if p.salt != "" {
-		q.Rewind = &operator.Rewind{Salt: p.salt, Resent: t.resent, Withdrawn: t.withdrawn}
-	}
+	q.Rewind = &operator.Rewind{Salt: p.salt, Resent: t.resent, Withdrawn: t.withdrawn}
 
 	return retry(ctx, func(ctx context.Context) error {
 		if t.staged {

@@ -60,7 +60,7 @@ func (s *Service) Restore(
 
 	var result admin.Restore
 
-	err := r.chooseTimers(ctx)
+	err := r.chooseTimers()
 	if err != nil {
 		return result, err
 	}
@@ -78,18 +78,14 @@ func (s *Service) Restore(
 	return result, err
 }
 
-func (r *restore) chooseTimers(ctx context.Context) error {
+func (r *restore) chooseTimers() error {
 	switch r.options.Timers {
 	case "", admin.TimersResume:
 		return nil
 	case admin.TimersOriginal:
 		r.since = r.in.Header.Started.UnixMilli()
 
-		if err := r.svc.Lifecycle.Wait(ctx); err != nil {
-			return fmt.Errorf("%w: %w", err, segue.ErrRetry)
-		}
-
-		return r.svc.require(ctx, &Request{Schedules: true}, "keep timers at their original times (--timers resume does without)")
+		return nil
 	}
 
 	return fmt.Errorf("timers is %q; use %s or %s: %w", r.options.Timers, admin.TimersOriginal, admin.TimersResume, segue.ErrBadRequest)

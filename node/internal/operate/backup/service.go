@@ -69,14 +69,13 @@ type Request struct {
 	List  *ListRequest  `msgpack:"l,omitempty"`
 	Check *CheckRequest `msgpack:"k,omitempty"`
 	Flush bool          `msgpack:"f,omitempty"` // make all acknowledged turns durable
-	// Recovers is a capability probe. A node refuses it if it cannot back up and restore a cluster with losses.
-	Recovers bool `msgpack:"r,omitempty"`
-	// Rewinds is a capability probe. A node refuses it if it cannot reset the messages between restored processes
-	// to their state in the backup; see [operator.Rewind].
-	Rewinds bool `msgpack:"w,omitempty"`
-	// Schedules is a capability probe. A node refuses it if it cannot give restored timers their original times.
+	// Recovers, Rewinds and Schedules are probes, which get an empty answer.
+	//
+	// Kept for 0.7.0: that release sends them before some backups and restores, and takes a refusal for an old node.
+	Recovers  bool `msgpack:"r,omitempty"`
+	Rewinds   bool `msgpack:"w,omitempty"`
 	Schedules bool `msgpack:"t,omitempty"`
-	// Save asks the owner of these processes for copies. Segue 0.5.0 and earlier refuse it as a bad request.
+	// Save asks the owner of these processes for copies.
 	Save []string `msgpack:"s,omitempty"`
 	// Feed is sent only to the coordinator of a [Job].
 	Feed *FeedRequest `msgpack:"e,omitempty"`
@@ -133,13 +132,7 @@ func ask(ctx context.Context, peers *peer.Client, node segue.NodeID, q *Request)
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 
-	a, err := OpBackup.Ask(ctx, peers, node, q)
-	if errors.Is(err, segue.ErrUnsupported) {
-		return nil, fmt.Errorf("node %s runs a version of Segue without backups; upgrade or stop it first: %w",
-			peers.NameOf(node), segue.ErrRefused)
-	}
-
-	return a, err
+	return OpBackup.Ask(ctx, peers, node, q)
 }
 
 // askOwner sends a request to the owner of a shard. Each retry looks the owner up again.

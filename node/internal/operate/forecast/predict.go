@@ -92,7 +92,7 @@ func (c *Cluster) worst(kind string, rule func(*placed) result) result {
 }
 
 func unreported(n *Node) result {
-	return unknown(n.Name+" did not report its settings", "check that it responds, and runs Segue 0.5.0 or later")
+	return unknown(n.Name+" did not report its settings", "check that it responds")
 }
 
 // A placed is the part of a kind in one shard whose owner has reported.

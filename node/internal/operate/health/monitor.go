@@ -86,8 +86,7 @@ func (m *Monitor) check(ctx context.Context) *Report {
 	return r
 }
 
-// announce sends a report to all other members. It ignores errors: the next announcement replaces a lost one, and
-// older versions of Segue do not support the request.
+// announce sends a report to all other members. It ignores errors: the next announcement replaces a lost one.
 func (m *Monitor) announce(ctx context.Context, r *Report) {
 	ctx, cancel := context.WithTimeout(ctx, checkInterval/2)
 	defer cancel()

@@ -96,7 +96,7 @@ func TestJudge(t *testing.T) {
 		"slow among regions":     {world{nodes: 3, trips: times{"": {60}, "c": {460}}}, "network c"},
 		"two nodes, always far":  {world{nodes: 2, trips: times{"": {150}}, best: 140}, ""},
 		"two nodes, once near":   {world{nodes: 2, trips: times{"": {150}}, best: 1}, "link ab"},
-		"an older peer is late":  {world{nodes: 3, trips: times{"c": {400}}, silent: "c"}, ""},
+		"a silent peer is late":  {world{nodes: 3, trips: times{"c": {400}}, silent: "c"}, ""},
 
 		"starved":             {world{nodes: 3, delay: times{"c": {90, 200}}, trips: times{"c": {300}}, sync: times{"c": {150}}}, "cpu c"},
 		"briefly starved":     {world{nodes: 3, delay: times{"c": {1, 200}}, trips: times{"c": {300}}}, ""},

@@ -2,7 +2,6 @@ package rewrite
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -58,12 +57,7 @@ func (s *Service) gather(ctx context.Context, report *admin.StoredVersions) coun
 	members, _ := s.Peers.SplitByRelease("")
 
 	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (*CensusResponse, error) {
-		a, err := OpCensus.Ask(ctx, s.Peers, m.Node, &CensusRequest{})
-		if errors.Is(err, segue.ErrUnsupported) {
-			return &CensusResponse{Problem: "versions of Segue before 0.4.0 do not count stored processes"}, nil
-		}
-
-		return a, err
+		return OpCensus.Ask(ctx, s.Peers, m.Node, &CensusRequest{})
 	})
 	if err != nil {
 		report.Problems = append(report.Problems, strings.Split(err.Error(), "\n")...)

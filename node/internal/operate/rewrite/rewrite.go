@@ -151,10 +151,7 @@ func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse
 
 		cancel()
 
-		switch {
-		case errors.Is(err, segue.ErrUnsupported):
-			return nil, fmt.Errorf("%s runs a version of Segue before 0.4.0; upgrade it first: %w", s.Peers.NameOf(owner), segue.ErrRefused)
-		case err == nil, peer.Permanent(err), time.Since(began) > retryTimeout, !backoff.Wait(ctx):
+		if err == nil || peer.Permanent(err) || time.Since(began) > retryTimeout || !backoff.Wait(ctx) {
 			return a, err
 		}
 	}

@@ -3,7 +3,6 @@ package slowness
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -33,16 +32,12 @@ func (m *Monitor) Serve(_ context.Context, from segue.NodeID, r *outlier.Reading
 	return &Verdict{Findings: m.Report().Findings}, nil
 }
 
-// exchange sends this node's reading to a peer. The refusal of an older version is a round trip too.
+// exchange sends this node's reading to a peer.
 func (m *Monitor) exchange(ctx context.Context, to segue.NodeID, r *outlier.Reading) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
 	v, err := OpReading.Ask(ctx, m.Peers, to, r)
-	if errors.Is(err, segue.ErrUnsupported) {
-		return nil
-	}
-
 	if err == nil {
 		m.verdicts.Put(to, *v, exchangeTimeout)
 	}

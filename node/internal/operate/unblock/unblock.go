@@ -5,19 +5,15 @@ package unblock
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/operate/health"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/storage/recall"
@@ -29,24 +25,13 @@ const source = "moves"
 const (
 	hungAfter  = 10 * time.Second // a shorter turn is neither named nor abandoned
 	maxQuoted  = 300              // longest address in a suggested command; a truncated one could name another process
-	askTimeout = 5 * time.Second
-	checkEvery = time.Second // interval between searches for resets that wait for a hung turn
+	checkEvery = time.Second      // interval between searches for resets that wait for a hung turn
 )
-
-// OpAbandon is answered only by Segue 0.5.0 and earlier.
-const OpAbandon = peer.Op[Request, struct{}](peer.MethodAbandon)
-
-// Request is the body of [OpAbandon]. It is part of the wire format.
-type Request struct {
-	Process string `msgpack:"p"`
-}
 
 // A Service handles the hung turns of one node.
 type Service struct {
-	Cluster   *cluster.Cluster
 	Host      *host.Host
 	Lifecycle *lifecycle.State
-	Peers     *peer.Client
 	Rescuer   *recall.Rescuer
 	Monitor   *health.Monitor
 	Log       *slog.Logger
@@ -96,25 +81,6 @@ func (s *Service) hasNoCopy(t handoff.StuckTurn) bool {
 	w := s.Rescuer.Writer
 
 	return t.Writes && t.Mirror.Node.IsZero() && (w == nil || w.Policy.Of(t.Process.Kind) == handoff.Volatile)
-}
-
-// PrepareReset asks the owner of a process to abandon its hung turn, because on Segue 0.5.0 or earlier a reset would wait
-// for that turn. Later versions answer "unsupported", because the reset itself ends the turn: see [Service.Run].
-func (s *Service) PrepareReset(ctx context.Context, process segue.Address) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-
-	shards := s.Cluster.Shards()
-	if shards == 0 {
-		return
-	}
-
-	route, _ := s.Cluster.Route(segue.ShardOf(process, shards), process)
-
-	_, err := OpAbandon.Ask(ctx, s.Peers, route.Owner, &Request{Process: process.String()})
-	if err != nil && !errors.Is(err, segue.ErrUnsupported) {
-		s.Log.DebugContext(ctx, "failed to ask the owner about a stuck handler", "process", process.String(), "err", err)
-	}
 }
 
 // Run abandons each hung turn for which a reset waits, until ctx is done.

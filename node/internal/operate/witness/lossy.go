@@ -38,13 +38,13 @@ func (l *tripLog) diagnose(hearings []hearing, now time.Time) string {
 	before := len(l.late)
 
 	for _, h := range hearings {
-		if !h.answered || h.trip*contrast > sickTrip {
+		if !h.answered() || h.trip*contrast > sickTrip {
 			l.late = append(l.late, lateTrip{at: now, witness: h.witness, slow: !h.timely()})
 		}
 
 		if h.connected() {
 			l.connectedAt = now
-		} else if h.answered {
+		} else if h.answered() {
 			l.troubledAt = now
 		}
 	}

@@ -34,7 +34,6 @@ var (
 	errSuspended = errors.New("it has lost its lease")
 	errUnheard   = errors.New("no third node can tell which side is at fault")
 	errConvicted = errors.New("another node does not reach it either")
-	errImpatient = errors.New("it runs Segue 0.6.0 or earlier, which does not keep reconnecting")
 )
 
 // A Question asks a witness how it reaches a suspect, or with a zero Suspect only for an answer. It is part of the wire format.
@@ -88,8 +87,7 @@ func (s *Service) Serve(ctx context.Context, q *Question) (*Testimony, error) {
 		t.DiskWorks = s.probeDisk(ctx)
 	} else if !q.Suspect.Node.IsZero() {
 		h := s.hear(ctx, q.Suspect.Node, Question{}, slowTrip)
-		t.Took, t.Reached = h.trip, h.answered && (h.testimony == nil || (h.testimony.Inc == q.Suspect.Inc && !h.testimony.Lapsing))
-		t.Impatient = h.answered && h.testimony == nil
+		t.Took, t.Reached = h.trip, h.answered() && h.testimony.Inc == q.Suspect.Inc && !h.testimony.Lapsing
 	}
 
 	return t, nil
@@ -103,15 +101,6 @@ func (s *Service) probeDisk(ctx context.Context) bool {
 	took, err := s.Cluster.ProbeDisk(ctx)
 
 	return err == nil && took*contrast <= sickLag
-}
-
-// BlameMember implements [cluster.Config].Blame.
-func (s *Service) BlameMember(ctx context.Context, node segue.NodeID, inc segue.Incarnation) error {
-	if err := s.Blame(ctx, handoff.Peer{Node: node, Inc: inc}); !errors.Is(err, errImpatient) {
-		return err
-	}
-
-	return nil
 }
 
 // SuspectsOwnLinks implements [cluster.Config].SuspectsOwnLinks.
@@ -138,11 +127,8 @@ func (s *Service) Blame(ctx context.Context, mirror handoff.Peer) error {
 		return s.hear(ctx, w.Node, Question{Suspect: mirror}, 2*slowTrip), nil
 	})
 
-	switch {
-	case slices.ContainsFunc(hearings, hearing.convicts):
+	if slices.ContainsFunc(hearings, hearing.convicts) {
 		return errConvicted
-	case slices.ContainsFunc(hearings, hearing.dooms):
-		return errImpatient
 	}
 
 	return nil
@@ -249,9 +235,9 @@ func (s *Service) hear(ctx context.Context, witness segue.NodeID, q Question, li
 	defer cancel()
 
 	began := time.Now()
-	t, err := OpTestify.Ask(ctx, s.Peers, witness, &q)
+	t, _ := OpTestify.Ask(ctx, s.Peers, witness, &q) // any failure counts as no answer
 
-	h := hearing{witness: witness, trip: time.Since(began), answered: err == nil || errors.Is(err, segue.ErrUnsupported), testimony: t}
+	h := hearing{witness: witness, trip: time.Since(began), testimony: t}
 	if t != nil {
 		h.trip -= t.Took
 	}

@@ -44,36 +44,28 @@ type Testimony struct {
 	// Took is how long the witness waited for the suspect, at most slowTrip, and Reached whether that incarnation answered.
 	Took    time.Duration `msgpack:"t,omitempty"`
 	Reached bool          `msgpack:"r,omitempty"`
-	// Impatient is set if the suspect runs Segue 0.6.0 or earlier, which soon abandons a broken stream.
-	Impatient bool `msgpack:"m,omitempty"`
 }
 
 // A hearing is the outcome of one question to a witness.
 type hearing struct {
 	witness   segue.NodeID
 	trip      time.Duration // between this node and the witness, without the witness's own wait; only a lower bound without an answer
-	answered  bool
-	testimony *Testimony // nil without an answer, and from Segue 0.6.0 and earlier
+	testimony *Testimony    // nil without an answer
 }
+
+func (h hearing) answered() bool { return h.testimony != nil }
 
 // convicts reports whether a hearing shows that the suspect is at fault: this node reaches the witness quickly, and the witness
-// does not reach the suspect. A witness that is too old to ask counts against the suspect, as any timeout did in its version.
-func (h hearing) convicts() bool {
-	return h.answered && h.trip < slowTrip && (h.testimony == nil || !h.testimony.Reached)
-}
+// does not reach the suspect.
+func (h hearing) convicts() bool { return h.answered() && h.trip < slowTrip && !h.testimony.Reached }
 
-// dooms reports whether a hearing shows that a stream to the suspect will not resume, although this node seems sound.
-func (h hearing) dooms() bool {
-	return h.trip < slowTrip && h.testimony != nil && h.testimony.Impatient
-}
-
-func (h hearing) timely() bool { return h.answered && h.trip < sickTrip }
+func (h hearing) timely() bool { return h.answered() && h.trip < sickTrip }
 
 func (h hearing) sound() bool { return !h.testimony.Own.Sick && h.testimony.Own.StoreFault == "" }
 
 // connected reports whether the witness is healthy, and has reached the suspect quickly.
 func (h hearing) connected() bool {
-	return h.testimony != nil && h.testimony.Reached && h.testimony.Took*contrast <= sickTrip && h.sound()
+	return h.answered() && h.testimony.Reached && h.testimony.Took*contrast <= sickTrip && h.sound()
 }
 
 // diagnose returns why this node is the sick one, or "". Each hearing is of another witness, about a further one.
@@ -84,7 +76,7 @@ func diagnose(own Condition, hearings []hearing) string {
 
 	// A witness without a store says nothing about disks, and an idle store nothing about their speed. One that does not answer may
 	// have left long ago: a stalled disk also stalls the local log.
-	storing := slices.DeleteFunc(slices.Clone(hearings), func(h hearing) bool { return h.testimony == nil || !h.testimony.Own.Stores })
+	storing := slices.DeleteFunc(slices.Clone(hearings), func(h hearing) bool { return !h.answered() || !h.testimony.Own.Stores })
 	writing := slices.DeleteFunc(slices.Clone(storing), func(h hearing) bool {
 		return h.testimony.Own.LastCommit == 0 && h.testimony.Own.StoreLag*contrast <= sickLag
 	})

@@ -28,7 +28,7 @@ func TestWireFormat(t *testing.T) {
 
 // heard describes a witness that answers after a round trip, and needs the time onward to reach the suspect.
 func heard(trip, onward time.Duration, own Condition) hearing {
-	return hearing{trip: trip, answered: true, testimony: &Testimony{Own: own, Took: min(onward, slowTrip), Reached: onward < slowTrip}}
+	return hearing{trip: trip, testimony: &Testimony{Own: own, Took: min(onward, slowTrip), Reached: onward < slowTrip}}
 }
 
 func TestMirrorIsConvictedOnlyByANearWitness(t *testing.T) {
@@ -38,29 +38,14 @@ func TestMirrorIsConvictedOnlyByANearWitness(t *testing.T) {
 		hearing hearing
 		want    bool
 	}{
-		"the mirror is slow":       {heard(quick, slow, Condition{}), true},
-		"only the link is slow":    {heard(quick, quick, Condition{}), false},
-		"this node is slow":        {heard(slow, quick, Condition{}), false},
-		"everything is slow":       {heard(slow, slow, Condition{}), false},
-		"the witness fails":        {hearing{trip: quick}, false},
-		"a near witness is older":  {hearing{trip: quick, answered: true}, true},
-		"a distant witness is old": {hearing{trip: slow, answered: true}, false},
+		"the mirror is slow":    {heard(quick, slow, Condition{}), true},
+		"only the link is slow": {heard(quick, quick, Condition{}), false},
+		"this node is slow":     {heard(slow, quick, Condition{}), false},
+		"everything is slow":    {heard(slow, slow, Condition{}), false},
+		"the witness fails":     {hearing{trip: quick}, false},
 	} {
 		if got := c.hearing.convicts(); got != c.want {
 			t.Errorf("%s: convicts = %t, want %t", name, got, c.want)
-		}
-	}
-}
-
-func TestOlderMirrorIsDroppedButNotConvicted(t *testing.T) {
-	t.Parallel()
-
-	for _, trip := range []time.Duration{quick, slow} {
-		h, want := heard(trip, quick, Condition{}), trip == quick
-		h.testimony.Impatient = true
-
-		if h.dooms() != want || h.convicts() {
-			t.Errorf("round trip of %v: dooms = %t, convicts = %t; want %t, false", trip, h.dooms(), h.convicts(), want)
 		}
 	}
 }
@@ -78,7 +63,7 @@ func TestNodeIsSickOnlyAmongHealthyOnes(t *testing.T) {
 		near     = heard(quick, quick, well)
 		far      = heard(slow, quick, well)
 		logStuck = Condition{Stores: true, LogStalled: true}
-		probed   = hearing{trip: quick, answered: true, testimony: &Testimony{Own: well, DiskWorks: true}}
+		probed   = hearing{trip: quick, testimony: &Testimony{Own: well, DiskWorks: true}}
 		timedOut = hearing{trip: examTimeout}
 	)
 

@@ -21,7 +21,7 @@ const (
 )
 
 // errorReply encodes a handler's error. Errors that the kind has declared go into a body without a codec, which
-// even a peer on Segue 0.1.0, which predates them, caches and forwards unchanged.
+// every peer caches and forwards unchanged.
 func (h *Host) errorReply(p *process, req *handoff.Request, err error) handoff.Reply {
 	reply := handoff.Reply{Code: segue.ErrHandler.Code(), Detail: fmt.Sprint(err)} // fmt recovers if err.Error panics
 	if b := h.encodeDeclared(p, err, "", maxErrorBytes); b != nil {

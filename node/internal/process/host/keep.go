@@ -11,7 +11,7 @@ import (
 )
 
 // A timer or sent message that fails during a [Trial] is kept as a pending retry that is due, and whose note names the release.
-// That release does not run it again. Any other does, including one on Segue 0.6.0, which ignores the end of the note.
+// That release does not run it again. Any other does.
 
 // A keepNote is the end of the [retryNote] of a kept timer. It is part of the record format.
 type keepNote struct {

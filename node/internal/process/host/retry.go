@@ -82,8 +82,8 @@ func (p *process) setRetryNote(id string, n retryNote) {
 	}
 }
 
-// pruneRetryNotes deletes the notes of retries that an older version of Segue has fired. The
-// lock of p is held.
+// pruneRetryNotes deletes the notes of retries that a stored record still has, because an older version of Segue fired
+// their timers. The lock of p is held.
 func (p *process) pruneRetryNotes() {
 	for name := range p.Notes() {
 		if id, ok := strings.CutPrefix(name, extRetry); ok && p.timers[id] == nil {

@@ -24,7 +24,7 @@ const (
 	MaxSentBytes = 1 << 20
 )
 
-// WantNothing is the wanted reply version that asks for no body. Older Segue versions take it as "newest".
+// WantNothing is the wanted reply version that asks for no body.
 const WantNothing = math.MaxUint32
 
 // Send adds a message to the outbox.

@@ -21,14 +21,13 @@ type merge struct {
 	self     string
 	together map[string]bool // the other receivers that are restored from the same backup
 	rewind   Rewind
-	rewinds  bool // saved messages to those receivers replace the current ones, which otherwise stay
 
 	outbox []handoff.Outgoing
 	dead   []host.DeadLetter
 }
 
 func newMerge(saved *savedProcess, q *RecoverStep) *merge {
-	m := &merge{saved: saved, self: saved.Addr.String(), together: map[string]bool{}, rewinds: q.Rewind != nil}
+	m := &merge{saved: saved, self: saved.Addr.String(), together: map[string]bool{}}
 	m.rewind = *cmp.Or(q.Rewind, &Rewind{Salt: rand.Text()})
 
 	for _, name := range q.Together {
@@ -106,7 +105,7 @@ func (m *merge) expected(savedDead []host.DeadLetter) map[host.Origin]bool {
 // keepCurrent keeps those messages of the running process that the backup does not supersede.
 func (m *merge) keepCurrent(outbox []handoff.Outgoing, dead []host.DeadLetter, expected map[host.Origin]bool) {
 	superseded := func(to string, id handoff.ClientID) bool {
-		return (m.rewinds && m.together[to]) || (to == m.self && expected[host.OriginOf(id)])
+		return m.together[to] || (to == m.self && expected[host.OriginOf(id)])
 	}
 
 	for _, o := range outbox {
@@ -147,7 +146,7 @@ func (m *merge) addSaved(savedDead []host.DeadLetter) {
 		switch {
 		case held[host.OriginOf(d.ID)]:
 			continue
-		case d.To == m.self || (m.rewinds && m.together[d.To]):
+		case d.To == m.self || m.together[d.To]:
 			d.ID = m.renew(d.ID)
 		default:
 			d.Reason = withDoubt(wiretext.DoubtfulDelivery, d.Reason)

@@ -31,11 +31,10 @@ type RecoverStep struct {
 	// Overwrite is the highest presence that Stage replaces. A higher one is refused with [segue.ErrRefused].
 	Overwrite Presence `msgpack:"o"`
 	// Newer is the provenance of the saved record, and lets Stage also replace a process that is [image.Outdated] by it.
-	// It is set only if the owner has reported a provenance, because Segue 0.5.0 refuses the field.
 	Newer *image.Provenance `msgpack:"n,omitempty"`
 	// Together lists, for a Release step, the receivers of this process's messages that are restored too.
 	Together []string `msgpack:"t"`
-	// Rewind is set for Release unless a node runs Segue 0.3.0, which refuses the field.
+	// Rewind is set for Release.
 	Rewind *Rewind `msgpack:"w,omitempty"`
 }
 

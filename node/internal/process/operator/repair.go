@@ -25,7 +25,7 @@ type Repair struct {
 	Force  bool    `msgpack:"f"` // ignore Tag
 	DryRun bool    `msgpack:"n"` // change nothing; [segue.ErrNotFound] then stands for success
 
-	// Patch merges State into the live state, and makes Tag optional. Segue 0.3.0 refuses the field.
+	// Patch merges State into the live state, and makes Tag optional.
 	Patch bool `msgpack:"m,omitempty"`
 }
 

@@ -44,7 +44,7 @@ type RestoreStep struct {
 	Backup string        `msgpack:"b"`
 	Saved  Saved         `msgpack:"p"` // for Stage
 	// Since is set for Release if timers keep their original times. It is when the backup began, by the cluster's time in Unix
-	// milliseconds. Segue 0.6.0 refuses the field.
+	// milliseconds.
 	Since int64 `msgpack:"s,omitempty"`
 }
 

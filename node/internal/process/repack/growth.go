@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// This note has the prefix of timers' periods, because older versions do not passivate a process with any other unknown note.
+	// The name is stored. It has the prefix of timers' periods, which does not keep a process from being passivated.
 	growthNote = "period/\x00growth"
 
 	trackedWeight = fullWeight * 3 / 4 // from here, a process has a [growth]

@@ -15,7 +15,7 @@ import (
 // buildKey is the key, in a shared store's metadata, that names the build that last served its processes.
 const buildKey = "b"
 
-// rejectedKey is the key, in a shared store's metadata, that lists rejected releases, one on each line. Segue 0.6.0 ignores it.
+// rejectedKey is the key, in a shared store's metadata, that lists rejected releases, one on each line.
 const rejectedKey = "r"
 
 // awaitVerified returns once the store is known to be the cluster's, or with the reason why it is not.

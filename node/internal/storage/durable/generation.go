@@ -62,8 +62,8 @@ func storedGeneration(ctx context.Context, s store.Reader) (uint64, error) {
 }
 
 // TokenGeneration returns the generation of the fencing tokens that handlers and callers see, which includes the
-// offset from [Writer.recordGeneration]. Writes to the store use t.Generation alone, because nodes with older
-// versions of Segue do not know the offset.
+// offset from [Writer.recordGeneration]. Writes to the store use t.Generation alone, as in the stores of all
+// releases.
 func TokenGeneration(t *ownership.Table) uint64 {
 	return t.Generation + notes.TokenOffset.Read(t).Value
 }

@@ -38,8 +38,7 @@ func (w *Writer) heartbeat(value []byte) store.Batch {
 	return store.Batch{Shard: heartbeatShard(w.Cluster.Inc()), Ops: []store.Op{store.Put([]byte(heartbeatKey), value)}}
 }
 
-// putIdentity records the IDs of this node's cookies in the adopter's identity key. A node of Segue 0.6.0 or earlier empties
-// that key when it starts.
+// putIdentity records the IDs of this node's cookies in the adopter's identity key.
 func (w *Writer) putIdentity() store.Op {
 	cookies := []string{notAdopted}
 	if notes.StoreAdopter.Current(w.Cluster).Value == w.adoptedAs { // the key of a node that loses the race for adoption is never updated

@@ -14,8 +14,7 @@ import (
 // passive processes without reading them from the store.
 type Schema struct {
 	Head schema.Version `msgpack:"v"`
-	// Fingerprint is the state's fingerprint, hashed with whatever else must match: see [SchemaOf]. Those values
-	// have no fields of their own, because earlier versions of Segue would not compare them.
+	// Fingerprint is the state's fingerprint, hashed with whatever else must match: see [SchemaOf].
 	Fingerprint schema.Fingerprint `msgpack:"f"`
 }
 

@@ -321,8 +321,8 @@ func discardCopy(ops []store.Op, load *handoff.Write) []store.Op {
 }
 
 // Offer returns the stored shards of the oldest earlier incarnation that still owns some, and
-// those that this node has as their former mirror. Of these it omits the doubtful ones, which a leader of Segue 0.5.0
-// or earlier would not wait to compare with the owner's; see [Writer.Standings].
+// those that this node has as their former mirror. Of these it omits the doubtful ones, which it reports only in
+// [Writer.Standings].
 func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []segue.ShardID) {
 	owned := map[segue.ShardID]segue.Incarnation{}
 

@@ -46,7 +46,7 @@ const OpTwin = peer.Op[TwinRequest, TwinResponse](peer.MethodTwin)
 // errTwinAway marks the failure of a request whose answer may still come. It is no fault of this node's store.
 var errTwinAway = errors.New("a stored record is damaged, and the node with the other copy has not answered")
 
-// askTwin returns the whole answer of a node. One of Segue 0.6.0 or earlier finds nothing.
+// askTwin returns the whole answer of a node. One without a store does not serve the request, and finds nothing.
 func (w *Writer) askTwin(ctx context.Context, node segue.NodeID, q *TwinRequest) (*TwinResponse, error) {
 	asking, cancel := context.WithTimeout(ctx, twinTimeout)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 )
 
 // unconsentedKey is the key, in a shared store's metadata, of a copy of [notes.Unconsented] as JSON. A cluster that forms
-// anew would otherwise take its own start for an operator's consent. Segue 0.6.0 ignores it.
+// anew would otherwise take its own start for an operator's consent.
 const unconsentedKey = "u"
 
 // appendUnconsented appends the operation that copies the note to the store, if the cluster has that note.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -107,12 +106,7 @@ func (s *Service) survey(ctx context.Context) (copies []listing, all admin.Copie
 			return nil, segue.ErrFenced
 		}
 
-		a, err := s.ask(ctx, m.Node, &Request{})
-		if errors.Is(err, segue.ErrUnsupported) { // a node older than Segue 0.5.0 retains nothing
-			return &Response{}, nil
-		}
-
-		return a, err
+		return s.ask(ctx, m.Node, &Request{})
 	})
 
 	for i, a := range answers {

@@ -2,7 +2,6 @@ package retain
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -81,7 +80,7 @@ type Claim struct {
 	Accepted uint64        `msgpack:"a"`
 	// Lost is set if the shard has unaccepted losses, and says that the log had all of them by this index.
 	Lost uint64 `msgpack:"x,omitempty"`
-	// WriteEpoch and Writes, if set, are a position up to which the shard has every write. Segue 0.6.0 refuses them.
+	// WriteEpoch and Writes, if set, are a position up to which the shard has every write.
 	WriteEpoch segue.Epoch `msgpack:"p,omitempty"`
 	Writes     uint64      `msgpack:"w,omitempty"`
 }
@@ -91,12 +90,6 @@ type Claims struct {
 	List []Claim `msgpack:"l"`
 }
 
-// A question is one request to an owner. Segue 0.5.0 refuses a request with [Claim].Lost, so such claims go separately.
-type question struct {
-	owner segue.NodeID
-	lossy bool
-}
-
 // Successors is like [Logged], but has the owners of the shards and of their quarantined processes confirm it.
 func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Successors {
 	next := Successors{}
@@ -104,7 +97,7 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 		return next
 	}
 
-	claims := map[question][]Claim{}
+	claims := map[segue.NodeID][]Claim{}
 
 	s.Cluster.Table(func(t *ownership.Table) {
 		for _, id := range homes {
@@ -122,9 +115,9 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 				c.Lost = home.Lost
 			}
 
-			if q := (question{row.Owner, home.Lossy}); home.Admitted {
+			if home.Admitted {
 				c.Accepted = max(row.Accepted, t.LossesOf(id).Accepted)
-				claims[q] = append(claims[q], c)
+				claims[row.Owner] = append(claims[row.Owner], c)
 			}
 		}
 	})
@@ -132,8 +125,8 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	denied, _ := peer.All(ctx, slices.Collect(maps.Keys(claims)), func(ctx context.Context, _ int, q question) ([]Claim, error) {
-		return s.denied(ctx, q, claims[q]), nil
+	denied, _ := peer.All(ctx, slices.Collect(maps.Keys(claims)), func(ctx context.Context, _ int, owner segue.NodeID) ([]Claim, error) {
+		return s.denied(ctx, owner, claims[owner]), nil
 	})
 
 	for _, c := range slices.Concat(denied...) {
@@ -146,17 +139,13 @@ func (s *Service) Successors(ctx context.Context, homes []segue.ShardID) Success
 }
 
 // denied returns the claims that an owner does not confirm.
-func (s *Service) denied(ctx context.Context, q question, claims []Claim) []Claim {
-	confirmed, err := OpAdmitted.Ask(ctx, s.Peers, q.owner, &Claims{List: claims})
-
-	switch {
-	case err == nil:
-		return slices.DeleteFunc(claims, func(c Claim) bool { return slices.Contains(confirmed.List, c) })
-	case errors.Is(err, segue.ErrUnsupported) && !q.lossy && time.Since(s.opened) >= reportWait:
-		return nil // a node older than Segue 0.5.0 cannot tell, so only the table counts
+func (s *Service) denied(ctx context.Context, owner segue.NodeID, claims []Claim) []Claim {
+	confirmed, err := OpAdmitted.Ask(ctx, s.Peers, owner, &Claims{List: claims})
+	if err != nil {
+		return claims
 	}
 
-	return claims
+	return slices.DeleteFunc(claims, func(c Claim) bool { return slices.Contains(confirmed.List, c) })
 }
 
 // OpAdmitted is answered by [Service.ServeAdmitted].
