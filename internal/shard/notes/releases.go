@@ -37,11 +37,11 @@ type Verdict struct {
 // JoinedOnTrial reports whether a member with automatic rollouts joined after the bake of a rollout, in its extended trial. The
 // table has no index for the end of the bake, but keeps the notes in the order in which they were written.
 func JoinedOnTrial(t *ownership.Table, m *ownership.Member, revision segue.Revision) bool {
-	trial := Trial.Of(revision).position(t)
+	trial := Trial.Of(revision).slot.position(t)
 
-	return trial >= 0 && Automatic.Of(m.Start).position(t) > trial
+	return trial >= 0 && Automatic.Of(m.Start).slot.position(t) > trial
 }
 
-func (k Key[V]) position(t *ownership.Table) int {
-	return slices.IndexFunc(t.Notes, func(n ownership.Note) bool { return n.Revision == k.revision && n.Key == k.name })
+func (s slot) position(t *ownership.Table) int {
+	return slices.IndexFunc(t.Notes, func(n ownership.Note) bool { return n.Revision == s.revision && n.Key == s.name })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // The table of notes.
@@ -200,9 +201,37 @@ func register(s Spec) Spec {
 }
 
 // A kind is the declaration of a note with the encoding of its values. It is unrelated to the kinds of processes.
+// A kind is a declared note. Its conversions are fields rather than methods, so that only this package compiles them.
 type kind[V any] struct {
-	Spec
-	codec[V]
+	spec  Spec
+	draft func(V) draft
+	note  func(slot, ownership.Note) Note[V]
 }
 
-func declare[V any](s Spec, c codec[V]) *kind[V] { return &kind[V]{Spec: register(s), codec: c} }
+func declare[V any](s Spec, c codec[V]) *kind[V] {
+	k := &kind[V]{spec: register(s)}
+
+	k.draft = func(value V) (d draft) {
+		d.text, d.err = c.encode(value)
+		if c.number != nil {
+			d.number = c.number(value)
+		}
+
+		return d
+	}
+
+	k.note = func(at slot, stored ownership.Note) Note[V] {
+		n := Note[V]{key: Key[V]{k, at}, stored: stored}
+		if stored.Version == 0 {
+			return n
+		}
+
+		if value, ok := c.decode(stored.Version, stored.Value); ok {
+			n.Value, n.Found = value, true
+		}
+
+		return n
+	}
+
+	return k
+}
