@@ -56,12 +56,7 @@ func (op Op[Q, A]) Handle(m *Mux, f func(context.Context, *Q) (*A, error)) {
 
 // HandleFrom registers a handler that also receives the sender. It panics if the method already has one.
 func (op Op[Q, A]) HandleFrom(m *Mux, f func(context.Context, segue.NodeID, *Q) (*A, error)) {
-	if m.handlers[op] != nil {
-		panic(fmt.Sprintf("peer: method %d has two handlers", op))
-	}
-
-	m.requests = append(m.requests, reflect.TypeFor[Q]())
-	m.handlers[op] = func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error) {
+	m.register(Method(op), reflect.TypeFor[Q](), func(ctx context.Context, from segue.NodeID, body []byte) ([]byte, error) {
 		q, err := codec.Decode[Q](body)
 		if err != nil {
 			return nil, err
@@ -73,5 +68,13 @@ func (op Op[Q, A]) HandleFrom(m *Mux, f func(context.Context, segue.NodeID, *Q) 
 		}
 
 		return wire.Marshal(a)
+	})
+}
+
+func (m *Mux) register(method Method, request reflect.Type, h handler) {
+	if m.handlers[method] != nil {
+		panic(fmt.Sprintf("peer: method %d has two handlers", method))
 	}
+
+	m.handlers[method], m.requests = h, append(m.requests, request)
 }

@@ -29,32 +29,41 @@ const OpChunk = Op[bulk.Request, bulk.Chunk](MethodChunk)
 
 // Ask sends a request to a node, which may be this one, and decodes the response.
 func (op Op[Q, A]) Ask(ctx context.Context, pc *Client, node segue.NodeID, q *Q) (*A, error) {
+	a := new(A)
+	if err := pc.exchange(ctx, node, Method(op), q, a); err != nil {
+		return nil, err
+	}
+
+	return a, nil
+}
+
+// exchange is the part of [Op.Ask] that need not be compiled for each pair of types.
+func (pc *Client) exchange(ctx context.Context, node segue.NodeID, method Method, q, a any) error {
 	var (
 		raw   []byte
 		asked error
 	)
 
 	err := wire.Lend(q, func(body []byte) error {
-		return wire.Lend(&request{Method: Method(op), Body: body}, func(b []byte) error {
+		return wire.Lend(&request{Method: method, Body: body}, func(b []byte) error {
 			raw, asked = pc.Cluster.Ask(ctx, node, b)
 
 			return nil
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("encode a peer request: %w: %w", err, segue.ErrBadRequest)
+		return fmt.Errorf("encode a peer request: %w: %w", err, segue.ErrBadRequest)
 	}
 
 	if asked != nil {
-		return nil, fmt.Errorf("%s: %w", pc.NameOf(node), asked)
+		return fmt.Errorf("%s: %w", pc.NameOf(node), asked)
 	}
 
-	a := new(A)
 	if err := wire.UnmarshalOpen(raw, a, codec.Limits()); err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", pc.NameOf(node), segue.ErrInternal, err)
+		return fmt.Errorf("%s: %w: %w", pc.NameOf(node), segue.ErrInternal, err)
 	}
 
-	return a, nil
+	return nil
 }
 
 // Permanent reports whether a request failed because of its content, so that repeating it cannot help.
