@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
@@ -62,7 +63,7 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 		})
 	}
 
-	for addr, ver := range r.dir.compacted.All() {
+	for addr, ver := range byaddress.All(r.dir.compacted) {
 		f(&Effect{Kind: EffectFreeze, Shard: r.cfg.Shard, Process: addr, Ver: ver, Exists: true})
 	}
 }

@@ -106,13 +106,13 @@ func (d *directory) All(forms form) iter.Seq2[segue.Address, inactive] {
 		listed := *d
 		listed.Clear(allForms &^ forms)
 
-		for addr, ver := range listed.compacted.All() {
+		for addr, ver := range byaddress.All(listed.compacted) {
 			if !yield(addr, compactedProcess(ver)) {
 				return
 			}
 		}
 
-		for addr, ref := range listed.packed.All() {
+		for addr, ref := range byaddress.All(listed.packed) {
 			if !yield(addr, packedProcess(ref)) {
 				return
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 )
 
 // Queries reach neither a mirror nor a store, so only the node that runs a process knows how long it has been
@@ -26,7 +27,7 @@ func (r *Replica) idleAtCutover(p *process) time.Duration {
 // for the host yet.
 func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
 	return func(yield func(segue.Address, time.Duration) bool) {
-		for addr, ref := range r.dir.packed.All() {
+		for addr, ref := range byaddress.All(r.dir.packed) {
 			m := ref.member()
 
 			c, _ := m.Contents() // cannot fail: Arrival.Check decoded the same bytes

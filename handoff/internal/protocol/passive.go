@@ -7,6 +7,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
@@ -103,7 +104,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 
 	var entry process
 
-	r.dir.compacted.DeleteFunc(func(addr segue.Address, ver uint64) bool {
+	byaddress.DeleteFunc(r.dir.compacted, func(addr segue.Address, ver uint64) bool {
 		entry = process{addr: addr, mode: Local, ver: ver, exists: true, disk: onDisk}
 
 		return offer(&entry)

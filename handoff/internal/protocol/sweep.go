@@ -52,7 +52,7 @@ func (r *Replica) unpackDue(now int64) {
 
 	r.dir.wakes = false
 
-	for addr, ref := range r.dir.packed.All() {
+	for addr, ref := range byaddress.All(r.dir.packed) {
 		if ref.due(now) {
 			r.find(addr)
 		} else if ref.wake() > 0 {
@@ -73,12 +73,12 @@ func (r *Replica) unpackSparse() {
 
 	needed := map[*packedBlock]int{}
 
-	for ref := range r.dir.packed.Values() {
+	for ref := range byaddress.Values(r.dir.packed) {
 		m := ref.member()
 		needed[ref.block] += len(m.State) + len(m.Residue) + len(m.Extras) + entryBytes
 	}
 
-	for addr, ref := range r.dir.packed.All() {
+	for addr, ref := range byaddress.All(r.dir.packed) {
 		if b := ref.block; 2*needed[b] < len(b.data)+entryBytes*len(b.members) {
 			r.find(addr)
 		}

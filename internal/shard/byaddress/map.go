@@ -2,7 +2,8 @@
 // processes, so entries are grouped by kind instead of repeating its name. That saves 16 bytes in every slot, used
 // or not.
 //
-// Like a built-in map, it is safe for concurrent reads only.
+// Like a built-in map, it is safe for concurrent reads only. As in package maps, iterations are functions: each
+// package that can reach a Map through any field compiles its methods again.
 package byaddress
 
 import (
@@ -47,7 +48,7 @@ func (m Map[V]) Len() int {
 }
 
 // All iterates over the entries in no particular order. Entries may be deleted during the iteration.
-func (m Map[V]) All() iter.Seq2[segue.Address, V] {
+func All[V any](m Map[V]) iter.Seq2[segue.Address, V] {
 	return func(yield func(segue.Address, V) bool) {
 		for kind, keys := range m {
 			for key, v := range keys {
@@ -60,9 +61,9 @@ func (m Map[V]) All() iter.Seq2[segue.Address, V] {
 }
 
 // Values returns all values, in no order.
-func (m Map[V]) Values() iter.Seq[V] {
+func Values[V any](m Map[V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range m.All() {
+		for _, v := range All(m) {
 			if !yield(v) {
 				return
 			}
@@ -72,7 +73,7 @@ func (m Map[V]) Values() iter.Seq[V] {
 
 // DeleteFunc removes the values for which gone returns true. If that is more than half of a kind's values, it also
 // releases their memory, which a built-in map would keep.
-func (m Map[V]) DeleteFunc(gone func(segue.Address, V) bool) {
+func DeleteFunc[V any](m Map[V], gone func(segue.Address, V) bool) {
 	for kind, keys := range m {
 		before := len(keys)
 		maps.DeleteFunc(keys, func(key string, v V) bool { return gone(segue.Address{Kind: kind, Key: key}, v) })

@@ -20,11 +20,11 @@ func TestMap(t *testing.T) {
 	check := func(after string) {
 		t.Helper()
 
-		if d := cmp.Diff(want, maps.Collect(m.All())); d != "" || m.Len() != len(want) {
+		if d := cmp.Diff(want, maps.Collect(byaddress.All(m))); d != "" || m.Len() != len(want) {
 			t.Errorf("after %s there are %d values, want %d:\n%s", after, m.Len(), len(want), d)
 		}
 
-		if d := cmp.Diff(slices.Sorted(maps.Values(want)), slices.Sorted(m.Values())); d != "" {
+		if d := cmp.Diff(slices.Sorted(maps.Values(want)), slices.Sorted(byaddress.Values(m))); d != "" {
 			t.Errorf("after %s the values are others:\n%s", after, d)
 		}
 	}
@@ -54,11 +54,11 @@ func TestMap(t *testing.T) {
 	check("Delete")
 
 	gone := func(a segue.Address, i int) bool { return a.Kind == "kind-0" || i > 20 }
-	m.DeleteFunc(gone)
+	byaddress.DeleteFunc(m, gone)
 	maps.DeleteFunc(want, gone)
 	check("DeleteFunc")
 
-	for range m.All() { // the iterator honors break
+	for range byaddress.All(m) { // the iterator honors break
 		break
 	}
 }

@@ -165,7 +165,7 @@ func (l *Sessions) Sweep(now time.Time) {
 	for i := range l.rows {
 		r := &l.rows[i]
 		r.mu.Lock()
-		r.to.DeleteFunc(func(addr segue.Address, x *session) bool {
+		byaddress.DeleteFunc(r.to, func(addr segue.Address, x *session) bool {
 			first := x.keep(kept)
 			if first != nil {
 				r.to.Set(addr, first)

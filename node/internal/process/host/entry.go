@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
@@ -92,7 +93,7 @@ func (h *Host) Entry(shard segue.ShardID, addr segue.Address) *Entry {
 // Entries lists the processes of a shard, whose lock is held.
 func (h *Host) Entries(shard segue.ShardID) []*Entry {
 	list := make([]*Entry, 0, h.procs[shard].Len())
-	for p := range h.procs[shard].Values() {
+	for p := range byaddress.Values(h.procs[shard]) {
 		list = append(list, (*Entry)(p))
 	}
 

@@ -357,7 +357,7 @@ func (h *Host) forgetAll(e *handoff.Effect) {
 
 	h.procs[e.Shard] = others
 
-	for p := range all.Values() {
+	for p := range byaddress.Values(all) {
 		h.dropped(p, e.Shard)
 		h.abandon(p)
 	}
@@ -406,7 +406,7 @@ func (h *Host) discard(p *process) {
 func (h *Host) Sweep() {
 	for i := range h.procs {
 		h.driver.Inspect(segue.ShardID(i), func(r *handoff.Replica) {
-			h.procs[i].DeleteFunc(func(addr segue.Address, p *process) bool {
+			byaddress.DeleteFunc(h.procs[i], func(addr segue.Address, p *process) bool {
 				gone := !r.Knows(addr)
 				if gone {
 					h.mirrored[i] -= p.mirrors()

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/shard/byaddress"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
@@ -178,7 +179,7 @@ func TestDropAll(t *testing.T) {
 
 	h.Do([]handoff.Effect{{Kind: handoff.EffectDrop, Shard: 1, Names: []string{"k/b"}}}, &handoff.View{})
 
-	if left := slices.Collect(h.procs[1].Values()); len(left) != 1 || left[0] != all[1] || h.mirrored[1] != 1 || h.procs[0].Len() != 3 {
+	if left := slices.Collect(byaddress.Values(h.procs[1])); len(left) != 1 || left[0] != all[1] || h.mirrored[1] != 1 || h.procs[0].Len() != 3 {
 		t.Errorf("%d processes are left, of which %d want a mirror, and %d elsewhere, want k/b and 3", len(left), h.mirrored[1], h.procs[0].Len())
 	}
 
