@@ -33,6 +33,16 @@ var (
 	ErrNoLeave = errors.New("stop without leaving")
 )
 
+// A memberList is a [memberlist.Memberlist]. The interface spares each package that can reach a [Gossip] from compiling
+// that type's generic B-tree again.
+type memberList interface {
+	Join(addrs []string) (int, error)
+	Leave(timeout time.Duration) error
+	Ping(node string, addr net.Addr) (time.Duration, error)
+	UpdateNode(timeout time.Duration) error
+	GetHealthScore() int
+}
+
 // A Gossip is one node's gossip instance. Create it with [New]. It is safe for concurrent use
 // before, during and after Run.
 type Gossip struct {
@@ -47,8 +57,8 @@ type Gossip struct {
 	keyID   atomic.Pointer[string] // ID of the primary key
 
 	started atomic.Bool
-	list    atomic.Pointer[memberlist.Memberlist] // nil unless Run is running
-	dirty   chan struct{}                         // the meta changed
+	list    atomic.Pointer[memberList] // nil unless Run is running
+	dirty   chan struct{}              // the meta changed
 
 	mu     sync.Mutex // guards the fields below
 	meta   Meta
@@ -310,7 +320,7 @@ func (g *Gossip) Stats() Stats {
 	}
 
 	if list := g.list.Load(); list != nil {
-		s.Health = list.GetHealthScore()
+		s.Health = (*list).GetHealthScore()
 	}
 
 	return s

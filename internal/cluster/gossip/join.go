@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/memberlist"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
@@ -72,7 +70,7 @@ func (g *Gossip) Joined() bool {
 
 // reconnect contacts, until ctx ends, every address that should have a member but has none. Memberlist forgets a
 // failed member after [Timing.GossipToTheDead], so it would never heal a longer partition by itself.
-func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, self netip.AddrPort) {
+func (g *Gossip) reconnect(ctx context.Context, list memberList, self netip.AddrPort) {
 	// A contact by a peer must not postpone the first round: that peer may not know the cluster yet either.
 	var met <-chan struct{}
 
@@ -115,7 +113,7 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
 
 // try contacts the missing addresses once.
-func (g *Gossip) try(ctx context.Context, list *memberlist.Memberlist, self netip.AddrPort) {
+func (g *Gossip) try(ctx context.Context, list memberList, self netip.AddrPort) {
 	addrs, errs := g.resolveAll(ctx)
 	addrs = g.missing(addrs, self)
 
@@ -262,7 +260,7 @@ func (g *Gossip) missing(addrs []netip.AddrPort, self netip.AddrPort) []netip.Ad
 
 // contact exchanges the state with the nodes at addrs. It returns the
 // addresses that could not be reached, and adds the reasons to errs.
-func (g *Gossip) contact(list *memberlist.Memberlist, addrs []netip.AddrPort, errs *[]error) (failed []netip.AddrPort) {
+func (g *Gossip) contact(list memberList, addrs []netip.AddrPort, errs *[]error) (failed []netip.AddrPort) {
 	var (
 		wg      sync.WaitGroup
 		slots   = make(chan struct{}, concurrentContacts)

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/memberlist"
-
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
@@ -23,16 +21,16 @@ const (
 )
 
 // queueMeta broadcasts the meta without waiting. Like memberlist's UpdateNode, it is not safe for concurrent use.
-func queueMeta(list *memberlist.Memberlist) { _ = list.UpdateNode(time.Nanosecond) }
+func queueMeta(list memberList) { _ = list.UpdateNode(time.Nanosecond) }
 
-func ping(list *memberlist.Memberlist, m Member) {
+func ping(list memberList, m Member) {
 	// If the ping fails, regular gossip delivers the broadcast.
 	_, _ = list.Ping(gossipName(m.Name, m.Start), net.UDPAddrFromAddrPort(m.GossipAddr))
 }
 
 // leave announces [FlagLeaving] in this node's metadata, and then leaves memberlist. Peers need the flag to tell a
 // leave from a failure, because memberlist reports both with the same event.
-func (g *Gossip) leave(ctx context.Context, list *memberlist.Memberlist) {
+func (g *Gossip) leave(ctx context.Context, list memberList) {
 	peers := slices.DeleteFunc(g.Members(), func(m Member) bool { return m.Self || !m.Status.Live() })
 	err := g.announceLeave(ctx, list, peers)
 
@@ -59,7 +57,7 @@ func (g *Gossip) leave(ctx context.Context, list *memberlist.Memberlist) {
 
 // announceLeave sets [FlagLeaving] and sends it to each peer directly. Relaying is unreliable here, because the
 // leave message that follows evicts the announcement from the peers' broadcast queues.
-func (g *Gossip) announceLeave(ctx context.Context, list *memberlist.Memberlist, peers []Member) error {
+func (g *Gossip) announceLeave(ctx context.Context, list memberList, peers []Member) error {
 	meta := g.Meta()
 	meta.Flags |= FlagLeaving
 

@@ -62,7 +62,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("gossip: start on %s: %w", advertise, err), t.Shutdown())
 	}
 
-	g.list.Store(list)
+	g.list.Store(new(memberList(list)))
 	g.log.LogAttrs(ctx, slog.LevelInfo, "gossip started",
 		slog.String("name", g.table.self), slog.Any("bound", g.sockets.addr), slog.Any("advertised", advertise))
 
@@ -133,7 +133,7 @@ func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, adapter *log
 }
 
 // spread broadcasts changes of the metadata until ctx ends.
-func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
+func (g *Gossip) spread(ctx context.Context, list memberList) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():

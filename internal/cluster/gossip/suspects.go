@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/memberlist"
-
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
@@ -16,7 +14,7 @@ const maxAsked = 64
 
 // askSuspects keeps pinging the members that missed this node's probe, until they answer or are declared failed.
 // Memberlist would probe them again only after all other members, which takes minutes with a hundred nodes.
-func (g *Gossip) askSuspects(ctx context.Context, list *memberlist.Memberlist) {
+func (g *Gossip) askSuspects(ctx context.Context, list memberList) {
 	for clock.Pause(ctx, g.cfg.Timing.ProbeInterval) {
 		var asking sync.WaitGroup
 

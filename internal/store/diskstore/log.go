@@ -94,7 +94,7 @@ func (s *Store) writeLogged(batches []store.Batch) bool {
 	}
 
 	var (
-		changes = s.changes.Load().Clone()
+		changes = s.changes.Load().clone()
 		entry   []byte
 		count   int
 	)

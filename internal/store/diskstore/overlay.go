@@ -16,10 +16,25 @@ type change struct {
 
 // An overlay indexes the changes in the write-ahead log by key. It is immutable once readers can see it in
 // Store.changes.
-type overlay = btree.BTreeG[*change]
+type overlay struct{ index }
+
+// An index is a [tree]. The interface spares the importers of this package from compiling the generic B-tree again.
+type index interface {
+	Get(key *change) (*change, bool)
+	Min() (*change, bool)
+	Len() int
+	Ascend(yield btree.ItemIteratorG[*change])
+	AscendRange(from, to *change, yield btree.ItemIteratorG[*change])
+	ReplaceOrInsert(c *change) (*change, bool)
+	clone() *overlay
+}
+
+type tree struct{ *btree.BTreeG[*change] }
+
+func (t tree) clone() *overlay { return &overlay{tree{t.Clone()}} }
 
 func newOverlay() *overlay {
-	return btree.NewG(16, func(a, b *change) bool { return bytes.Compare(a.key, b.key) < 0 })
+	return &overlay{tree{btree.NewG(16, func(a, b *change) bool { return bytes.Compare(a.key, b.key) < 0 })}}
 }
 
 // since returns the changes of entry seq and later ones.
