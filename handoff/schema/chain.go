@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -26,8 +27,8 @@ type chain struct {
 	maxResidue   int
 	jsonErr      error // why the type has no JSON form
 	docs         sync.Pool
-	splices      sync.Map // cache of precomputed conversions: [2]Version or reversibleKey -> *splice
-	jsonTypes    sync.Map // Version -> reflect.Type
+	splices      syncmap.Map // cache of precomputed conversions: [2]Version or reversibleKey -> *splice
+	jsonTypes    syncmap.Map // Version -> reflect.Type
 }
 
 // A revision is the type and shape of one version.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/cluster/history"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -31,7 +32,7 @@ type Machine struct {
 	once    sync.Once
 
 	// usage maps each shard to its [Usage]. If gap is true, older records may be missing.
-	usage  sync.Map
+	usage  syncmap.Map
 	gap    atomic.Bool
 	shards atomic.Int64 // number of shards in the table
 

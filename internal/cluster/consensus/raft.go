@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/cluster/stepdown"
 )
 
@@ -24,7 +25,7 @@ type Raft struct {
 	leaderSignal changeSignal // signals a change of the leader or of this node's state
 	deposed      changeSignal // signals that another node leads, while Raft waits for the disk and cannot end the pending calls
 
-	away  sync.Map // the [absence] of each follower that this leader cannot reach
+	away  syncmap.Map // the [absence] of each follower that this leader cannot reach
 	guard transferGuard
 	newer atomic.Pointer[termLeader]
 	ended chan struct{} // closed when Raft has shut down, or has been abandoned

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 )
 
 // redialInterval is the interval between attempts to connect to an unreachable follower.
@@ -43,7 +43,7 @@ type retryTransport struct {
 	link       *link
 	notifier   *commitNotifier
 	campaigner *campaigner
-	away       *sync.Map // see [Raft].away
+	away       *syncmap.Map // see [Raft].away
 	guard      *transferGuard
 	// wanted reports whether this node still replicates to a follower in a term.
 	wanted   func(term uint64, to raft.ServerID) bool

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
@@ -22,7 +22,7 @@ const (
 // rather than calls, whose deadlines may be short. The zero value is empty.
 type Refusals struct {
 	count   atomic.Int32
-	streaks sync.Map // segue.Address -> streak
+	streaks syncmap.Map // segue.Address -> streak
 }
 
 // A streak is a series of refused calls to one process, with no answer in between.

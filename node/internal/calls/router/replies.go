@@ -3,18 +3,18 @@ package router
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/membudget"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 )
 
 // replySizes predicts the replies of writes, because a write can be refused only before it runs. The zero value is empty.
 type replySizes struct {
 	used   atomic.Bool
-	recent sync.Map // messageID -> bytes; only for messages with large replies
+	recent syncmap.Map // messageID -> bytes; only for messages with large replies
 }
 
 type messageID struct{ kind, name string }

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/contract"
@@ -35,9 +36,9 @@ type Mover struct {
 	count     func(name string)
 
 	view   atomic.Pointer[view]
-	warned sync.Map // the names of the messages and replies whose dropped values were logged
+	warned syncmap.Map // the names of the messages and replies whose dropped values were logged
 
-	held sync.Map // segue.ShardID -> when a turn in it was first held back on this course, by the clock
+	held syncmap.Map // segue.ShardID -> when a turn in it was first held back on this course, by the clock
 
 	wake   chan struct{}
 	mu     sync.Mutex // guards wanted

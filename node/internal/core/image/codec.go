@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 )
 
 // The entries, without content, that every node has in its introduction.
@@ -40,10 +40,10 @@ type Codec struct {
 	Consent Consent
 
 	bases    bases
-	plans    sync.Map // handoff.Peer -> agreement
+	plans    syncmap.Map // handoff.Peer -> agreement
 	stale    map[handoff.Peer]bool
-	metOlder sync.Map // name of a kind -> struct{}
-	shelved  sync.Map // name of a kind -> struct{}
+	metOlder syncmap.Map // name of a kind -> struct{}
+	shelved  syncmap.Map // name of a kind -> struct{}
 }
 
 // Agree records the plans for a peer: for each schema, the version in which the two nodes exchange it.

@@ -1,9 +1,8 @@
 package peer
 
 import (
-	"sync"
-
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/contract"
@@ -16,7 +15,7 @@ const ExtSteps = "steps"
 type Contracts struct {
 	Own *contract.Contract
 
-	others sync.Map // segue.NodeID -> *Offer
+	others syncmap.Map // segue.NodeID -> *Offer
 }
 
 // An Offer is the contract of a peer, compared with this node's.

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 )
@@ -22,7 +22,7 @@ type Client struct {
 	Cluster  *cluster.Cluster
 	Registry *schema.Registry
 
-	Manifests sync.Map // segue.NodeID -> map[string]schema.Manifest
+	Manifests syncmap.Map // segue.NodeID -> map[string]schema.Manifest
 
 	inFlight atomic.Int64 // see [bulk.Link]
 }

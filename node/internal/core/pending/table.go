@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/membudget"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 )
 
 // An Outcome is one node's response to a request: a reply, a refusal or a redirect.
@@ -63,7 +64,7 @@ type Table struct {
 	outcomes  sync.Pool   // reusable *Outcome values for callbacks
 	scanDue   atomic.Bool // a scan is due
 	scanTimer *time.Timer
-	held      sync.Map // weak pointer to the first byte of a reply -> *membudget.Claim
+	held      syncmap.Map // weak pointer to the first byte of a reply -> *membudget.Claim
 
 	Memory *membudget.Pool // for [Table.Hold]; optional, and set before use
 }

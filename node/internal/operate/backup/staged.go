@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 )
 
@@ -21,7 +21,7 @@ const (
 // restore on another node, so [Service.Stalled] queries it before reporting it. The zero value is empty.
 type StagedSet struct {
 	count atomic.Int32
-	since sync.Map // segue.Address -> time.Time
+	since syncmap.Map // segue.Address -> time.Time
 }
 
 // Note records whether a process is staged. It does not block.

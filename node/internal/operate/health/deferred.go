@@ -3,10 +3,10 @@ package health
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
@@ -19,7 +19,7 @@ type Deferred struct {
 	// StillDue reports whether a refused timer still waits on this node. Required.
 	StillDue func(addr segue.Address, timer string) bool
 
-	waiting sync.Map // timerID -> refusal
+	waiting syncmap.Map // timerID -> refusal
 }
 
 type timerID struct {

@@ -5,13 +5,13 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/base/throttle"
 	"github.com/segue-cluster/segue/internal/shard/byaddress"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
@@ -66,7 +66,7 @@ type Host struct {
 	resendable  resendIndex
 
 	queued   atomic.Int64 // bytes in all inbound queues
-	inbounds sync.Map     // *process -> *inbound, while its queue is in use
+	inbounds syncmap.Map  // *process -> *inbound, while its queue is in use
 
 	builtins  []builtin // the built-in turns, including registered commands
 	observers observers

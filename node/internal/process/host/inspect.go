@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
@@ -24,7 +24,7 @@ const inspectTimeout = time.Second
 // between two turns, in the order of the mailbox.
 type inspections struct {
 	last    atomic.Uint64
-	pending sync.Map // handoff.ClientID -> func(*process, *handoff.Effect)
+	pending syncmap.Map // handoff.ClientID -> func(*process, *handoff.Effect)
 }
 
 // An Inspection is what was seen of a process between two turns.

@@ -1,12 +1,12 @@
 package host
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
@@ -65,7 +65,7 @@ func (h *Host) StillDue(addr segue.Address, timer string) (due bool) {
 
 // A poisonIndex tracks the poisoned processes. The zero value is empty.
 type poisonIndex struct {
-	reasons sync.Map    // *process -> string; [Host.Poisoned] removes the entries that were dropped
+	reasons syncmap.Map // *process -> string; [Host.Poisoned] removes the entries that were dropped
 	used    atomic.Bool // reasons has ever had an entry
 }
 

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -24,7 +24,7 @@ type Unwritable struct {
 	memory *memlimit.Governor
 	log    *slog.Logger
 
-	all sync.Map // segue.Address -> *refusedWrite
+	all syncmap.Map // segue.Address -> *refusedWrite
 }
 
 // A refusedWrite is the first refusal at one version of a process.

@@ -9,13 +9,13 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -73,7 +73,7 @@ type Runner struct {
 	turn    chan struct{} // holds a token while a replay runs
 	running atomic.Int32  // running replays, including those that timed out
 	calls   atomic.Uint64 // calls from replays to other processes that [Runner.Intercept] has caught
-	stuck   sync.Map      // the set of "kind.handler" names whose latest replay has not returned
+	stuck   syncmap.Map   // the set of "kind.handler" names whose latest replay has not returned
 }
 
 // NewRunner returns a runner. The host must be given its [Runner.Observer] and [Runner.Intercept].

@@ -1,11 +1,11 @@
 package durable
 
 import (
-	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -47,7 +47,7 @@ func (p *Policy) HasVolatile() bool {
 
 // Peers holds the policies of this node and of others.
 type Peers struct {
-	policies sync.Map // segue.NodeID -> *Policy
+	policies syncmap.Map // segue.NodeID -> *Policy
 }
 
 // Introduced records a peer's introduction, which is nil if the peer has left.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/store"
 )
@@ -24,7 +24,7 @@ type rebuilds struct {
 	done   atomic.Uint64
 	wanted atomic.Uint64 // a rebuild is due while this exceeds done
 	failed time.Time     // only the committing goroutine uses it
-	holed  sync.Map      // the number of the rebuild that holed a shard, until that shard is repaired
+	holed  syncmap.Map   // the number of the rebuild that holed a shard, until that shard is repaired
 }
 
 // leftHoles reports whether the store still lacks records that a rebuild has lost.
