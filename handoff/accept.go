@@ -8,7 +8,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -208,7 +207,7 @@ func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []seg
 			if d.cfg.Switcher != nil && hello.Session > r.View().LastSession {
 				standby = true
 
-				if s.links[hello.Session] == nil && protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, out) {
+				if s.links[hello.Session] == nil && r.StandBy(Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, out) {
 					s.links[hello.Session] = st
 				}
 			}

@@ -4,11 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
-
-// CountKinds returns the number of a replica's processes, as [Replica.Count] does, for each kind.
-func CountKinds(r *Replica) map[string]int { return protocol.CountKinds(r) }
 
 // Report returns the number of processes in each shard that this node owns. Each quarantined process is reported
 // as its own shard.
@@ -18,7 +14,7 @@ func (d *Driver) Report() map[segue.ShardID]uint64 {
 	for _, s := range d.slots {
 		mu := s.lock()
 
-		if r := s.replica; protocol.Owns(r) && r.Role() != Idle && !protocol.Loading(r) {
+		if r := s.replica; r.Owns() && r.Role() != Idle && !r.Loading() {
 			counts[s.shard] = uint64(r.Report())
 		}
 
@@ -40,7 +36,7 @@ func (d *Driver) announce(s *slot, e *Effect) {
 
 		d.step(s, func(r *Replica, now Moment, out *Effects) {
 			r.Announced(turn, err == nil)
-			protocol.ResumeAnnounced(r, now, out)
+			r.ResumeAnnounced(now, out)
 		})
 	})
 }

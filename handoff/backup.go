@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
@@ -28,9 +27,9 @@ func (d *Driver) Inventory(shard segue.ShardID, f func(addr segue.Address, live 
 
 	d.Inspect(shard, func(r *Replica) {
 		switch {
-		case !protocol.Enumerable(r, d.cfg.Moment()):
+		case !r.Enumerable(d.cfg.Moment()):
 			err = fmt.Errorf("shard %d is moving or being loaded: %w", shard, segue.ErrRetry)
-		case !protocol.Inventory(r, f):
+		case !r.Inventory(f):
 			err = fmt.Errorf("shard %d: %w", shard, segue.ErrProcessLost)
 		}
 	})
@@ -41,7 +40,7 @@ func (d *Driver) Inventory(shard segue.ShardID, f func(addr segue.Address, live 
 // RequestIDs returns the entries of a process's reply table that belong to request IDs rather than client
 // sessions.
 func (d *Driver) RequestIDs(shard segue.ShardID, addr segue.Address) (list []Entry) {
-	d.InspectAt(shard, addr, func(r *Replica) { list = protocol.RequestIDs(r, addr, d.cfg.Moment().Now) })
+	d.InspectAt(shard, addr, func(r *Replica) { list = r.RequestIDs(addr, d.cfg.Moment().Now) })
 
 	return list
 }
@@ -50,7 +49,7 @@ func (d *Driver) RequestIDs(shard segue.ShardID, addr segue.Address) (list []Ent
 func (d *Driver) Remembered(shard segue.ShardID, addr segue.Address, ids []ClientID) (known []ClientID) {
 	d.InspectAt(shard, addr, func(r *Replica) {
 		for _, id := range ids {
-			if protocol.Remembers(r, addr, id) {
+			if r.Remembers(addr, id) {
 				known = append(known, id)
 			}
 		}
@@ -64,7 +63,7 @@ func Remembers(t *Table, id ClientID) bool { return (*record.ReplyCache)(t).Reme
 
 // AdoptIDs adds the request IDs of a restored record to a process. Call it during a turn of the process.
 func (d *Driver) AdoptIDs(shard segue.ShardID, addr segue.Address, t Table) {
-	d.at(shard, addr, func(r *Replica, _ Moment, _ *Effects) { protocol.AdoptIDs(r, addr, t) })
+	d.at(shard, addr, func(r *Replica, _ Moment, _ *Effects) { r.AdoptIDs(addr, t) })
 }
 
 // ExtShelf is the entry of [Record].Ext that keeps the process's state from another major version, for an undo.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
@@ -97,7 +96,7 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 	}
 
 	s.ending = id
-	s.pairings.failed(protocol.BorrowView(s.replica).Mirror, droppedBackoffs*d.cfg.Backoff)
+	s.pairings.failed(s.replica.BorrowView().Mirror, droppedBackoffs*d.cfg.Backoff)
 
 	d.spawn(func(ctx context.Context) {
 		d.cfg.Logger.InfoContext(ctx, "mirror ended", "shard", s.shard, "session", id, "because", why)

@@ -2,7 +2,6 @@ package handoff
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
@@ -16,8 +15,8 @@ func (d *Driver) Behind() map[segue.ShardID]coverage.Standing {
 		}
 
 		d.Inspect(s.shard, func(r *Replica) {
-			if protocol.IsBehind(r) {
-				copies[s.shard] = protocol.StandingBehind(r)
+			if r.IsBehind() {
+				copies[s.shard] = r.StandingBehind()
 			}
 		})
 	}
@@ -28,6 +27,6 @@ func (d *Driver) Behind() map[segue.ShardID]coverage.Standing {
 // shedBehind drops such a copy if the node has no room for it.
 func (d *Driver) shedBehind(s *slot) {
 	if s.behind.Load() && !d.cfg.HasRoom() {
-		d.with(s.shard, func(r *Replica, _ Moment, out *Effects) { protocol.ShedBehind(r, out) })
+		d.with(s.shard, func(r *Replica, _ Moment, out *Effects) { r.ShedBehind(out) })
 	}
 }

@@ -33,17 +33,17 @@ type Packer interface {
 // EachMember visits the processes of a shard that arrived in a block and are not unpacked yet, under the shard's
 // lock.
 func (d *Driver) EachMember(shard segue.ShardID, visit func(addr segue.Address, bytes int, timers []Timer)) {
-	d.Inspect(shard, func(r *Replica) { protocol.EachMember(r, visit) })
+	d.Inspect(shard, func(r *Replica) { r.EachMember(visit) })
 }
 
 // Packed reports the outcome of [Packer.Pack].
 func (d *Driver) Packed(p *Packing) {
-	protocol.SealBlock(p)
+	p.Seal()
 
-	session, id := protocol.PackingID(p)
+	session, id := p.ID()
 
 	d.with(p.Shard, func(r *Replica, at Moment, out *Effects) {
-		sent := protocol.Packed(r, p, at, out)
+		sent := r.Packed(p, at, out)
 
 		if x := d.session(d.slots[p.Shard], session); x != nil {
 			x.packed(blockKey{p.Shard, id}, p.Cost, sent)
@@ -53,8 +53,8 @@ func (d *Driver) Packed(p *Packing) {
 
 // Checked reports the outcome of [Packer.Check].
 func (d *Driver) Checked(a *Arrival) {
-	protocol.SealArrival(a)
-	d.with(a.Shard, func(r *Replica, _ Moment, out *Effects) { protocol.Checked(r, a, out) })
+	a.Seal()
+	d.with(a.Shard, func(r *Replica, _ Moment, out *Effects) { r.Checked(a, out) })
 }
 
 const (
@@ -119,14 +119,14 @@ func (x *session) packSome(now time.Time) (n int, packs bool) {
 		n--
 	}
 
-	x.d.with(x.queue.shard, func(r *Replica, _ Moment, out *Effects) { protocol.Pack(r, x.queue.remaining[:n], out) })
+	x.d.with(x.queue.shard, func(r *Replica, _ Moment, out *Effects) { r.Pack(x.queue.remaining[:n], out) })
 
 	return n, true
 }
 
 // packing counts a block as in flight and starts timing its encoding. The caller holds the shard's lock.
 func (x *session) packing(p *Packing) {
-	_, id := protocol.PackingID(p)
+	_, id := p.ID()
 
 	x.mu.Lock()
 	defer x.mu.Unlock()

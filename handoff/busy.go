@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // maxBusy limits the turns that [BusyText] lists.
@@ -51,9 +50,9 @@ func (d *Driver) BusyIn(shard segue.ShardID, least time.Duration) []Busy {
 	s, now := d.slots[shard], d.cfg.Moment().Now
 	defer s.lock().Unlock()
 
-	list := protocol.RunningTurns(s.replica, now, least)
+	list := s.replica.RunningTurns(now, least)
 	for _, x := range s.apart {
-		list = append(list, protocol.RunningTurns(x.replica, now, least)...)
+		list = append(list, x.replica.RunningTurns(now, least)...)
 	}
 
 	return list

@@ -1,14 +1,11 @@
 package handoff
 
 import (
-	"iter"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
-	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
 // Saved is a checkpointed shard. See [protocol.Saved].
@@ -18,15 +15,6 @@ type Saved = protocol.Saved
 func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
 	d.Restored(shard, v, &Saved{Processes: kept})
 }
-
-// KeptCoverage returns the coverage of the processes that [Replica.Keep] lists.
-func KeptCoverage(r *Replica) coverage.Coverage { return protocol.KeptCoverage(r) }
-
-// Opened is like [Replica.Admitted], but is also true if the Raft log has recorded losses that are not accepted yet.
-func Opened(r *Replica) bool { return protocol.Opened(r) }
-
-// Includes reports whether an owner has loaded its shard with every write up to a position, and has lost no process.
-func Includes(r *Replica, at coverage.Position) bool { return protocol.Includes(r, at) }
 
 // Cut calls f for those replicas of a shard and its quarantined processes that belong in a checkpoint, under their
 // shared lock. The driver acknowledges nothing to a peer afterwards.
@@ -41,10 +29,4 @@ func (d *Driver) Cut(shard segue.ShardID, f func(id segue.ShardID, r *Replica)) 
 			f(s.shard, s.replica)
 		}
 	}
-}
-
-// PackedIdleTimes returns the idle times, where known, of the processes that arrived in a block and have not been
-// unpacked into the host yet.
-func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
-	return protocol.PackedIdleTimes(r, now)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 var errUndecided = errors.New("the session's outcome is not committed yet")
@@ -37,7 +36,7 @@ func (d *Driver) claim(s *slot, e *Effect) {
 
 func (d *Driver) claims(shard segue.ShardID, id segue.SessionID) bool {
 	is := false
-	d.Inspect(shard, func(r *Replica) { is = protocol.Claims(r, id) })
+	d.Inspect(shard, func(r *Replica) { is = r.Claims(id) })
 
 	return is
 }

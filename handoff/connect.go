@@ -10,7 +10,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -103,7 +102,7 @@ func readWelcome(l *resumableConn) (frame.WelcomeBody, error) {
 // toMirror reports whether the session moves a shard to its mirror, and [Config].Blame can judge that node.
 func (x *session) toMirror() bool {
 	return !x.pairs && x.d.cfg.Blame != nil && slices.ContainsFunc(x.shards, func(shard segue.ShardID) (is bool) {
-		x.d.Inspect(shard, func(r *Replica) { is = protocol.BorrowView(r).Mirror == x.to })
+		x.d.Inspect(shard, func(r *Replica) { is = r.BorrowView().Mirror == x.to })
 
 		return is
 	})

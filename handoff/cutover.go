@@ -125,7 +125,7 @@ func (x *session) cutOverSome() (rest time.Duration) {
 		} else if n > 0 {
 			x.d.with(x.queue.shard, func(r *Replica, at Moment, out *Effects) {
 				for _, addr := range x.queue.remaining[:n] {
-					protocol.FlipAt(r, addr, at, out)
+					r.FlipAt(addr, at, out)
 				}
 			})
 		}
@@ -180,10 +180,10 @@ func (x *session) blockingTurns(least time.Duration) []Busy {
 
 	now := x.d.cfg.Moment().Now
 	for _, shard := range open {
-		x.d.Inspect(shard, func(r *Replica) { list = append(list, protocol.RunningTurns(r, now, least)...) })
+		x.d.Inspect(shard, func(r *Replica) { list = append(list, r.RunningTurns(now, least)...) })
 	}
 
-	list = slices.DeleteFunc(list, func(b Busy) bool { return !protocol.BlocksCutover(b) })
+	list = slices.DeleteFunc(list, func(b Busy) bool { return !b.BlocksCutover() })
 	slices.SortFunc(list, longestFirst)
 
 	return list
@@ -204,7 +204,7 @@ func (x *session) reportBlocked() {
 
 	now := x.d.cfg.Moment().Now
 	for _, shard := range open {
-		x.d.Inspect(shard, func(r *Replica) { list = append(list, protocol.Blocking(r, now)...) })
+		x.d.Inspect(shard, func(r *Replica) { list = append(list, r.Blocking(now)...) })
 	}
 
 	if len(list) > 0 {
@@ -255,7 +255,7 @@ func (x *session) next() bool {
 			x.mu.Unlock() // Inspect takes the shard's lock, which must not be taken while x.mu is held
 			x.d.Inspect(x.queue.shard, func(r *Replica) {
 				x.queue.remaining = r.Unlocal()
-				x.queue.packable = x.d.cfg.Packer != nil && protocol.Packs(r)
+				x.queue.packable = x.d.cfg.Packer != nil && r.Packs()
 
 				if paced {
 					x.joinGroup(r)

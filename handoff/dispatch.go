@@ -31,7 +31,7 @@ func (d *Driver) dispatchAll(s *slot, list Effects) {
 func (d *Driver) dispatch(s *slot, list Effects) {
 	switch list[0].Kind {
 	case EffectRun, EffectActivate, EffectPiece, EffectMerge, EffectRestore, EffectDrop, EffectReply, EffectRefuse, EffectRedirect:
-		d.cfg.Host.Do(list, protocol.BorrowView(s.replica))
+		d.cfg.Host.Do(list, s.replica.BorrowView())
 	case EffectFreeze:
 		if x := d.session(s, s.replica.Session().ID); x != nil {
 			x.frozen(s.shard, list)
@@ -57,8 +57,8 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 // sessionView returns the log's view of the replica's shard, with the replica's session added if it is unlogged.
 // The host needs the session to know for which target it encodes.
 func sessionView(r *Replica) *View {
-	v := protocol.BorrowView(r)
-	if protocol.Unlogged(r) {
+	v := r.BorrowView()
+	if r.Unlogged() {
 		v = new(*v)
 		v.Session = r.Session()
 	}
@@ -92,7 +92,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 		// replica's role may have changed during the wait, so it cannot be used to decide this.
 		if e.Barred {
 			d.claim(s, e)
-		} else if protocol.Unlogged(s.replica) {
+		} else if s.replica.Unlogged() {
 			d.logStandby(s, e.Session)
 		} else if x := d.session(s, e.Session); x != nil {
 			x.commit(ShardTally{Shard: s.shard, Tally: e.Tally})
@@ -100,9 +100,9 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 			d.claim(s, e)
 		}
 	case EffectAbort:
-		if protocol.BorrowView(s.replica).Session.To == d.cfg.Self {
+		if s.replica.BorrowView().Session.To == d.cfg.Self {
 			d.decline(s.shard, e.Session, e.Detail)
-		} else if protocol.Unlogged(s.replica) {
+		} else if s.replica.Unlogged() {
 			d.withdraw(s, *e)
 		} else {
 			d.abort(s.shard, *e)
@@ -152,7 +152,7 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 		l.source.blockStep(e.Frame, time.Now())
 	}
 
-	if protocol.NeedsConfirm(s.replica, e.Frame.Kind) {
+	if s.replica.NeedsConfirm(e.Frame.Kind) {
 		l.expectConfirm(s.shard, frame.Size(e.Frame))
 	}
 

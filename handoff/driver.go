@@ -206,13 +206,13 @@ func (d *Driver) newReplica(shard segue.ShardID) *Replica {
 		Delegated: d.cfg.Delegated, Storage: d.cfg.Storage, Unpack: unpack, Outboxes: d.cfg.Outboxes, IdleTime: d.cfg.IdleTime,
 		Surrender: d.cfg.Surrender,
 	})
-	protocol.ConfirmLosses(r)
+	r.ConfirmLosses()
 
 	if d.cfg.HasRoom != nil {
-		protocol.KeepBehind(r)
+		r.KeepBehind()
 	}
 
-	protocol.OnMismatch(r, func(difference string) { d.mismatched(shard, difference) })
+	r.OnMismatch(func(difference string) { d.mismatched(shard, difference) })
 
 	return r
 }
@@ -277,14 +277,14 @@ func (d *Driver) with(shard segue.ShardID, f func(r *Replica, at Moment, out *Ef
 
 // step is [Driver.with] for a slot that is already locked.
 func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
-	before, forwarded := s.replica.Role(), protocol.ForwardedBytes(s.replica)
+	before, forwarded := s.replica.Role(), s.replica.ForwardedBytes()
 	link := s.links[s.replica.Session().ID]
 	at := d.cfg.Moment()
 	at.Full, at.Fault = s.full(link), d.storageFault(s)
-	adoptable, owned := protocol.MayAdopt(s.replica), protocol.Owns(s.replica)
+	adoptable, owned := s.replica.MayAdopt(), s.replica.Owns()
 
 	out := d.effects.Get().(*Effects)
-	protocol.ExtendRetention(s.replica, at)
+	s.replica.ExtendRetention(at)
 	f(s.replica, at, out)
 
 	// Incoming streams outlive Run. A checkpoint may follow it, and would lack whatever is acknowledged now.
@@ -294,12 +294,12 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 
 	after := s.replica.Role()
 	if link != nil {
-		link.forwarded.Add(int64(protocol.ForwardedBytes(s.replica) - forwarded))
+		link.forwarded.Add(int64(s.replica.ForwardedBytes() - forwarded))
 	}
 
 	// Update the count before the effects are dispatched: once a standby has confirmed its complete copy to the
 	// owner, [Driver.MayAdopt] must report that copy.
-	switch now := protocol.MayAdopt(s.replica); {
+	switch now := s.replica.MayAdopt(); {
 	case now && !adoptable:
 		d.adoptable.Add(1)
 	case adoptable && !now:
@@ -313,15 +313,15 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 	d.carryOut(s, out)
 	d.recordLosses(s)
 
-	to, _ := protocol.Destination(s.replica)
+	to, _ := s.replica.Destination()
 	s.wants.Store(to != (Peer{}))
-	s.forwards.Store(protocol.Forwards(s.replica))
+	s.forwards.Store(s.replica.Forwards())
 
-	if is := protocol.IsBehind(s.replica); is != s.behind.Load() {
+	if is := s.replica.IsBehind(); is != s.behind.Load() {
 		s.behind.Store(is)
 	}
 
-	if protocol.OpensForOwner(s.replica) {
+	if s.replica.OpensForOwner() {
 		d.openForOwner(s)
 	}
 
@@ -364,7 +364,7 @@ func (d *Driver) Restored(shard segue.ShardID, v View, saved *Saved) {
 				}
 			}
 
-			protocol.Restore(r, v, saved, at, out)
+			r.Restore(v, saved, at, out)
 		})
 		d.shedBehind(d.slots[shard])
 	} else {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -34,7 +33,7 @@ func (c *testCluster) synced(x int) int {
 
 	for i := range testShards {
 		c.nodes[x].driver.Inspect(segue.ShardID(i), func(r *Replica) {
-			if protocol.InSync(r) {
+			if r.InSync() {
 				n++
 			}
 		})

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // expediteFor is how long [Driver.Expedite] affects the planner. A call that still waits repeats its request.
@@ -35,7 +34,7 @@ func (d *Driver) Expedite(shard segue.ShardID) {
 
 		if x := d.session(s, r.Session().ID); x != nil && r.Role() == Flipping {
 			x.promote(shard)
-			protocol.ResumeProposal(r, x.id, out) // it must not wait for its group
+			r.ResumeProposal(x.id, out) // it must not wait for its group
 		}
 	})
 }

@@ -2,8 +2,6 @@ package handoff
 
 import (
 	"time"
-
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // Every node applies each Raft entry, and a mirrored shard needs five to move. A paced session finishes its shards
@@ -20,8 +18,8 @@ func groupInterval(sessionTimeout time.Duration) time.Duration {
 // joinGroup defers the proposal of the current shard, if it has a mirror both before and after the session. A first
 // pairing is therefore never delayed. The caller holds the shard's lock.
 func (x *session) joinGroup(r *Replica) {
-	if protocol.Mirrored(r) && (x.standby || x.bakes) {
-		protocol.DeferProposal(r, x.id)
+	if r.Mirrored() && (x.standby || x.bakes) {
+		r.DeferProposal(x.id)
 		x.queue.deferred = append(x.queue.deferred, x.queue.shard)
 	}
 }
@@ -36,7 +34,7 @@ func (x *session) releaseGroup() {
 		if shard == q.shard && len(q.remaining) > 0 {
 			q.deferred = append(q.deferred, shard)
 		} else {
-			x.d.with(shard, func(r *Replica, _ Moment, out *Effects) { protocol.ResumeProposal(r, x.id, out) })
+			x.d.with(shard, func(r *Replica, _ Moment, out *Effects) { r.ResumeProposal(x.id, out) })
 		}
 	}
 }

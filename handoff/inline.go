@@ -2,7 +2,6 @@ package handoff
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // RequestInline is [Driver.Request] for a caller that can run a turn itself. If the request's only effect is an
@@ -18,7 +17,7 @@ func (d *Driver) RequestInline(shard segue.ShardID, addr segue.Address, req *Req
 
 		e := &(*out)[0]
 		e.Shard = shard
-		if take(e, protocol.BorrowView(r)) {
+		if take(e, r.BorrowView()) {
 			*e, *out = Effect{}, (*out)[:0]
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // An intake asks [Config].Admit whether this node can take each record of one incoming stream. Only the goroutine
@@ -44,7 +43,7 @@ func (in *intake) admit(f *Frame) bool {
 	if why != nil {
 		d.with(shard, func(r *Replica, _ Moment, out *Effects) {
 			if r.Session().ID == id {
-				protocol.StandDown(r, out)
+				r.StandDown(out)
 			}
 		})
 	}

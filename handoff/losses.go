@@ -4,12 +4,11 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // Lose reports that the host has given up the state of a process. Its shard moves only once the log has the loss.
 func (d *Driver) Lose(shard segue.ShardID, addr segue.Address) {
-	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) { protocol.Lose(r, addr, out) })
+	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) { r.Lose(addr, out) })
 }
 
 // recordLosses proposes the oldest loss of a shard that the log lacks. Reports go one at a time, because the table
@@ -17,7 +16,7 @@ func (d *Driver) Lose(shard segue.ShardID, addr segue.Address) {
 func (d *Driver) recordLosses(s *slot) {
 	r := s.replica
 
-	loss, pending := protocol.Unrecorded(r)
+	loss, pending := r.Unrecorded()
 	if !pending || s.reporting == r {
 		return
 	}
@@ -40,8 +39,8 @@ func (d *Driver) recordLoss(ctx context.Context, s *slot, r *Replica, l Loss) {
 
 	if ctx.Err() == nil && s.replica == r {
 		s.reporting = nil
-		d.step(s, protocol.Recorded)
-		d.step(s, func(r *Replica, _ Moment, out *Effects) { protocol.Compare(r, out) }) // the mirror may have what was lost
+		d.step(s, (*Replica).Recorded)
+		d.step(s, func(r *Replica, _ Moment, out *Effects) { r.Compare(out) }) // the mirror may have what was lost
 		d.nudge()
 	}
 }

@@ -34,9 +34,9 @@ func (d *Driver) Passivate(shard segue.ShardID, urgent bool, release func(c *Can
 		at.Fault = d.storageFault(s)
 	}
 
-	protocol.ExtendRetention(s.replica, at)
+	s.replica.ExtendRetention(at)
 
-	return protocol.Passivate(s.replica, &s.barrier, at, release)
+	return s.replica.Passivate(&s.barrier, at, release)
 }
 
 // Fetched reports the outcome of a [Fetch]. A whole shard may be reported in parts, the last one empty.
@@ -56,14 +56,11 @@ func (d *Driver) FetchFailed(f Fetch, why error) {
 // Passive returns the number of passive processes that this node owns or mirrors.
 func (d *Driver) Passive() (n int) {
 	for shard := range segue.ShardID(d.cfg.Shards) {
-		d.Inspect(shard, func(r *Replica) { n += protocol.Passive(r) })
+		d.Inspect(shard, func(r *Replica) { n += r.Passive() })
 	}
 
 	return n
 }
-
-// HasPassive reports whether a replica has a passive process of a kind.
-func HasPassive(r *Replica, kind string) bool { return protocol.HasPassive(r, kind) }
 
 // A sessionPlan collects the shards of the next session to one target.
 type sessionPlan struct {
@@ -81,13 +78,13 @@ func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
 
 	// If the last read of the shard's passive processes failed, the shard counts against the session's limits only
 	// once a read has succeeded. Otherwise it would keep other shards out.
-	if protocol.Unreadable(s.replica) && !protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
+	if s.replica.Unreadable() && !s.replica.Prefetch(about, d.cfg.Moment().Now) {
 		return
 	}
 
 	n := 0
 	if d.cfg.Storage != nil && d.cfg.Storage.Fetch != nil {
-		n = protocol.Entries(s.replica)
+		n = s.replica.Entries()
 	}
 
 	p.full = p.full || p.selected >= d.cfg.ShardsPerSession || (p.selected > 0 && p.processes+n > sessionProcesses)
@@ -98,11 +95,11 @@ func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
 	p.selected++
 	p.processes += n
 
-	if protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
+	if s.replica.Prefetch(about, d.cfg.Moment().Now) {
 		p.shards = append(p.shards, s.shard)
 	}
 
-	bytes, reading := protocol.Prefetched(s.replica)
+	bytes, reading := s.replica.Prefetched()
 	if reading {
 		p.reading++
 	}

@@ -39,7 +39,7 @@ func (e *farEnd) stake() (highest protocol.Stake) {
 	}
 
 	for _, shard := range e.shards {
-		e.d.Inspect(shard, func(r *Replica) { highest = max(highest, protocol.StakeIn(r, e.session)) })
+		e.d.Inspect(shard, func(r *Replica) { highest = max(highest, r.StakeIn(e.session)) })
 	}
 
 	return highest
@@ -53,7 +53,7 @@ func (e *farEnd) each(f func(r *Replica, out *Effects)) {
 
 // interrupted tells the replicas why the stream's connection broke, or with nil that it has been replaced.
 func (e *farEnd) interrupted(why error) {
-	e.each(func(r *Replica, _ *Effects) { protocol.Interrupted(r, e.session, why) })
+	e.each(func(r *Replica, _ *Effects) { r.Interrupted(e.session, why) })
 }
 
 // whileAwaited returns a context that ends when a broken stream should be given up: after the time least, unless a mirror
@@ -91,7 +91,7 @@ func (e *farEnd) giveUp(ctx context.Context, waited time.Duration, expired error
 			return nil
 		}
 
-		e.each(func(r *Replica, out *Effects) { protocol.Blamed(r, e.session, out) })
+		e.each(func(r *Replica, out *Effects) { r.Blamed(e.session, out) })
 
 		if e.stake() != protocol.FollowersStake {
 			return why
@@ -100,7 +100,7 @@ func (e *farEnd) giveUp(ctx context.Context, waited time.Duration, expired error
 		e.d.cfg.Logger.WarnContext(ctx, "target is unreachable; aborting the move", "session", e.session, "to", e.peer.Node, "why", why)
 	}
 
-	e.each(func(r *Replica, out *Effects) { protocol.Stalled(r, e.session, out) })
+	e.each(func(r *Replica, out *Effects) { r.Stalled(e.session, out) })
 
 	return nil
 }

@@ -31,7 +31,7 @@ func (d *Driver) plan(ctx context.Context) {
 					if at.Lease {
 						r.Sweep(at.Now)
 						r.Bury(out)
-						protocol.Compare(r, out)
+						r.Compare(out)
 					}
 				})
 			}
@@ -63,9 +63,9 @@ func (k sessionKey) class() sessionClass { return sessionClass{to: k.to.Node, ex
 // sessionKeyOf returns the session that a shard needs, and whether it may begin now. The caller holds the shard's
 // lock.
 func (d *Driver) sessionKeyOf(s *slot, now time.Time) (sessionKey, bool) {
-	v := protocol.BorrowView(s.replica)
+	v := s.replica.BorrowView()
 
-	switch to, pair := protocol.Destination(s.replica); {
+	switch to, pair := s.replica.Destination(); {
 	case to == (Peer{}):
 	case v.MirrorSession != 0 && v.Mirror != to && (pair || !s.moves.holds(to, now)):
 		return d.replacement(s, to, now)
@@ -95,7 +95,7 @@ func (d *Driver) openSessions() {
 		}
 
 		mu := s.lock()
-		v := protocol.BorrowView(s.replica)
+		v := s.replica.BorrowView()
 		last = max(last, v.LastSession, segue.SessionID(v.Index))
 
 		if w, ok := d.sessionKeyOf(s, now); ok {

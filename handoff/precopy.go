@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 const (
@@ -41,7 +40,7 @@ func (d *Driver) Pieces(shard segue.ShardID, addr segue.Address, s segue.Session
 func (d *Driver) Unfit(shard segue.ShardID, addr segue.Address, s segue.SessionID, failed string) {
 	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) {
 		if r.Session().ID == s && r.Role() == Flipping {
-			protocol.Unmovable(r, addr, failed, out)
+			r.Unmovable(addr, failed, out)
 		}
 	})
 }
@@ -192,6 +191,6 @@ func (x *session) copySome() {
 	x.mu.Unlock()
 
 	for _, c := range next {
-		x.d.at(c.shard, c.addr, func(r *Replica, at Moment, out *Effects) { protocol.FlipAt(r, c.addr, at, out) })
+		x.d.at(c.shard, c.addr, func(r *Replica, at Moment, out *Effects) { r.FlipAt(c.addr, at, out) })
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/histogram"
 )
@@ -142,7 +141,7 @@ func (x *session) stillCommitting(batch []ShardTally) []ShardTally {
 func (d *Driver) abort(shard segue.ShardID, e Effect) {
 	// If a single process keeps the shard from moving, and the cluster's command level does not allow quarantine
 	// yet, Divide tries to raise the level before the whole shard is held.
-	v := protocol.BorrowView(d.slots[shard].replica)
+	v := d.slots[shard].replica.BorrowView()
 	undivided := e.Process.Kind != "" && !v.Divisible && v.Process.Kind == ""
 	mirrored := v.MirrorSession != 0
 

@@ -112,11 +112,11 @@ func (d *Driver) appliedQuarantined(s *slot, v View, saved *Saved) {
 		}
 
 		home.apart[v.Process] = s
-		d.step(home, func(r *Replica, _ Moment, out *Effects) { protocol.Isolate(r, v.Process, s.replica, out) })
+		d.step(home, func(r *Replica, _ Moment, out *Effects) { r.Isolate(v.Process, s.replica, out) })
 	}
 
 	d.step(s, func(r *Replica, at Moment, out *Effects) {
-		protocol.Restore(r, v, saved, at, out)
+		r.Restore(v, saved, at, out)
 	})
 }
 
@@ -132,14 +132,14 @@ func (d *Driver) rejoin(s *slot, v View, saved *Saved) {
 
 	d.step(s, func(r *Replica, at Moment, out *Effects) {
 		if v.Process == (segue.Address{}) { // otherwise another process already uses the slot
-			protocol.Restore(r, v, saved, at, out)
+			r.Restore(v, saved, at, out)
 		}
 
-		p = protocol.Dissolve(r, addr, out)
+		p = r.Dissolve(addr, out)
 	})
 	d.step(home, func(r *Replica, at Moment, out *Effects) {
-		protocol.InheritLosses(r, s.replica, out)
-		protocol.Rejoin(r, addr, p, at, out)
+		r.InheritLosses(s.replica, out)
+		r.Rejoin(addr, p, at, out)
 	})
 }
 
@@ -175,7 +175,7 @@ func (d *Driver) quarantine(s *slot, e Effect) {
 			done, err := d.cfg.Arbiter.Quarantine(ctx, e.Session, s.shard, e.Process, e.Detail)
 			if err == nil && !done {
 				d.with(s.shard, func(r *Replica, _ Moment, out *Effects) {
-					protocol.Abort(r, e.Session, e.Detail, true, e.Process, out)
+					r.Abort(e.Session, e.Detail, true, e.Process, out)
 				})
 			}
 

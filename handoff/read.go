@@ -6,7 +6,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -129,7 +128,7 @@ func (d *Driver) deliverOne(r *Replica, f *Frame, at Moment, out *Effects) error
 		}
 	}
 
-	if err := protocol.ApplyPatch(r, f); err != nil {
+	if err := r.ApplyPatch(f); err != nil {
 		return fmt.Errorf("frame %s of %s: %w", f.Kind, f.Process, err)
 	}
 

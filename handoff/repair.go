@@ -15,7 +15,7 @@ const (
 
 // Queued returns the number of requests and due timers that wait for a process on this node.
 func (d *Driver) Queued(shard segue.ShardID, addr segue.Address) (n int) {
-	d.InspectAt(shard, addr, func(r *Replica) { n = protocol.Queued(r, addr) })
+	d.InspectAt(shard, addr, func(r *Replica) { n = r.Queued(addr) })
 
 	return n
 }
@@ -25,28 +25,25 @@ type Held = protocol.Held
 
 // Holding calls f, under the shard's lock, with this node's copy of a process and the replica that has it.
 func (d *Driver) Holding(shard segue.ShardID, addr segue.Address, f func(r *Replica, h *Held)) {
-	d.at(shard, addr, func(r *Replica, at Moment, _ *Effects) { f(r, new(protocol.Holding(r, addr, at.Now))) })
+	d.at(shard, addr, func(r *Replica, at Moment, _ *Effects) { f(r, new(r.Holding(addr, at.Now))) })
 }
 
-// EachPassive calls f for the passive processes of a replica. See [protocol.EachPassive].
-func EachPassive(r *Replica, f func(addr segue.Address, ver uint64)) { protocol.EachPassive(r, f) }
-
 // Mend reports that the stored record of a process is damaged, and returns whether the owner stores it again from memory.
-// See [protocol.Mend].
+// See [Replica.Mend].
 func (d *Driver) Mend(shard segue.ShardID, addr segue.Address) (saves bool) {
-	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { saves = protocol.Mend(r, addr, at, out) })
+	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { saves = r.Mend(addr, at, out) })
 
 	return saves
 }
 
-// Remark stores the markers of a shard again, and reports whether it could. See [protocol.Remark].
+// Remark stores the markers of a shard again, and reports whether it could. See [Replica.Remark].
 func (d *Driver) Remark(shard segue.ShardID) (written bool) {
-	d.with(shard, func(r *Replica, _ Moment, _ *Effects) { written = protocol.Remark(r) })
+	d.with(shard, func(r *Replica, _ Moment, _ *Effects) { written = r.Remark() })
 
 	return written
 }
 
 // Verified reports the outcome of [Storage].Verify: why the stored copy is unusable, or "" if it is intact.
 func (d *Driver) Verified(shard segue.ShardID, id segue.SessionID, fault string) {
-	d.with(shard, func(r *Replica, _ Moment, out *Effects) { protocol.Verified(r, id, frame.Clip(fault), out) })
+	d.with(shard, func(r *Replica, _ Moment, out *Effects) { r.Verified(id, frame.Clip(fault), out) })
 }

@@ -2,7 +2,6 @@ package handoff
 
 import (
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
@@ -13,7 +12,7 @@ type Outboxes = record.Outboxes
 // forget only once newer [Outboxes] show that the senders no longer have those messages.
 func (d *Driver) AwaitsOutboxes() (awaits bool) {
 	for _, s := range d.slots {
-		d.Inspect(s.shard, func(r *Replica) { awaits = awaits || protocol.AwaitsOutboxes(r) })
+		d.Inspect(s.shard, func(r *Replica) { awaits = awaits || r.AwaitsOutboxes() })
 	}
 
 	return awaits
@@ -28,7 +27,7 @@ func (d *Driver) OutboxShards() (shards []segue.ShardID) {
 		d.Inspect(s.shard, func(r *Replica) {
 			at.Fault = d.storageFault(s)
 
-			if protocol.HoldsOutboxes(r, at) {
+			if r.HoldsOutboxes(at) {
 				shards = append(shards, s.shard)
 			}
 		})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -81,7 +80,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 		s := d.slots[shard]
 
 		d.with(shard, func(r *Replica, _ Moment, out *Effects) {
-			if !protocol.Audit(r, out) { // a later abort for the loss would end the mirror, which may have the missing process
+			if !r.Audit(out) { // a later abort for the loss would end the mirror, which may have the missing process
 				return
 			}
 
@@ -90,7 +89,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 				to = r.View().AssignedMirror
 			}
 
-			if (w.standby && protocol.ReplaceMirror(r, about, out)) || (!w.standby && to == w.to && r.Move(about)) {
+			if (w.standby && r.ReplaceMirror(about, out)) || (!w.standby && to == w.to && r.Move(about)) {
 				s.links[id] = x.stream
 				x.shards = append(x.shards, shard)
 				x.open[shard] = true

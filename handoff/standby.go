@@ -8,7 +8,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/base/clock"
 )
 
@@ -52,21 +51,21 @@ func (d *Driver) MayAdopt() bool { return d.adoptable.Load() > 0 }
 // node.
 func (d *Driver) Skipped() {
 	for shard := range segue.ShardID(d.cfg.Shards) {
-		d.with(shard, func(r *Replica, _ Moment, out *Effects) { protocol.StandDown(r, out) })
+		d.with(shard, func(r *Replica, _ Moment, out *Effects) { r.StandDown(out) })
 	}
 }
 
 // replacement plans the next step of a shard whose mirror should be at another node. The caller holds the shard's
 // lock.
 func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool) {
-	v, why := protocol.BorrowView(s.replica), "the shard moves to another node"
+	v, why := s.replica.BorrowView(), "the shard moves to another node"
 
 	if now.Sub(s.standbys.until) > forgetStandbyAfter {
 		s.standbys = backoff{}
 	}
 
 	switch b := &s.standbys; {
-	case d.cfg.Switcher == nil || !v.Redundant || v.Unread || !protocol.MayUseStandby(s.replica):
+	case d.cfg.Switcher == nil || !v.Redundant || v.Unread || !s.replica.MayUseStandby():
 	case b.holds(to, now):
 		return sessionKey{}, false
 	case b.with != to || b.attempts < maxStandbyAttempts:
@@ -118,7 +117,7 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 
 		defer s.lock().Unlock()
 
-		d.step(s, func(r *Replica, at Moment, out *Effects) { protocol.Withdraw(r, e.Session, at, out) })
+		d.step(s, func(r *Replica, at Moment, out *Effects) { r.WithdrawPairing(e.Session, at, out) })
 
 		if unretryable {
 			s.standbys = backoff{with: to, attempts: maxStandbyAttempts, until: time.Now()}
@@ -129,7 +128,7 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 // logStandby carries out the [EffectCommit] of an unlogged pairing: the owner proposes the switch of mirrors, and
 // a standby whose owner was fenced proposes to adopt the shard. The caller holds the shard's lock.
 func (d *Driver) logStandby(s *slot, id segue.SessionID) {
-	at := ShardEpoch{Shard: s.shard, Epoch: protocol.ReplacementEpoch(s.replica)}
+	at := ShardEpoch{Shard: s.shard, Epoch: s.replica.ReplacementEpoch()}
 
 	x := d.session(s, id)
 	if x == nil {
@@ -151,9 +150,9 @@ func (d *Driver) logStandby(s *slot, id segue.SessionID) {
 	}
 }
 
-// openForOwner proposes the Open of a standby's pairing for as long as [protocol.OpensForOwner] holds. The caller holds the shard's lock.
+// openForOwner proposes the Open of a standby's pairing for as long as [Replica.OpensForOwner] holds. The caller holds the shard's lock.
 func (d *Driver) openForOwner(s *slot) {
-	session, at := s.replica.Session(), ShardEpoch{Shard: s.shard, Epoch: protocol.ReplacementEpoch(s.replica)}
+	session, at := s.replica.Session(), ShardEpoch{Shard: s.shard, Epoch: s.replica.ReplacementEpoch()}
 	if s.opening == session.ID {
 		return
 	}
@@ -163,7 +162,7 @@ func (d *Driver) openForOwner(s *slot) {
 	due := func() bool {
 		defer s.lock().Unlock()
 
-		is := s.replica.Session().ID == session.ID && protocol.OpensForOwner(s.replica)
+		is := s.replica.Session().ID == session.ID && s.replica.OpensForOwner()
 		if !is && s.opening == session.ID {
 			s.opening = 0
 		}
@@ -195,7 +194,7 @@ func (x *session) switchAll(ctx context.Context) {
 
 		for i, ok := range opened {
 			if !ok {
-				x.d.with(batch[i].Shard, func(r *Replica, at Moment, out *Effects) { protocol.Withdraw(r, x.id, at, out) })
+				x.d.with(batch[i].Shard, func(r *Replica, at Moment, out *Effects) { r.WithdrawPairing(x.id, at, out) })
 			}
 		}
 	}
@@ -216,11 +215,11 @@ func (x *session) nextSwitches(decided int) []MirroredShard {
 // current mirror counts, and link counts only while the pairing is unlogged. The caller holds the shard's lock.
 func (s *slot) full(link *stream) bool {
 	r, full := s.replica, link != nil && link.full()
-	if !protocol.Mirrored(r) || !r.Session().Pair || r.Session().ID == r.View().MirrorSession {
+	if !r.Mirrored() || !r.Session().Pair || r.Session().ID == r.View().MirrorSession {
 		return full
 	}
 
 	mirror := s.links[r.View().MirrorSession]
 
-	return (full && protocol.Unlogged(r)) || (mirror != nil && mirror.full())
+	return (full && r.Unlogged()) || (mirror != nil && mirror.full())
 }

@@ -99,7 +99,7 @@ type Journal interface {
 // persist submits the store writes that the replica has just produced, and holds back the effects that depend on a
 // write.
 func (d *Driver) persist(s *slot, owned bool, at Moment, out *Effects) {
-	writes, home := protocol.TakeWrites(s.replica), s.home.Load().shard
+	writes, home := s.replica.TakeWrites(), s.home.Load().shard
 	s.barrier.Issue(writes, d.cfg.Storage.Bound, at)
 	urgent := s.barrier.Hold(owned, at, out)
 
@@ -143,7 +143,7 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 	}
 
 	s.unreadable = ""
-	needed = protocol.Loading(s.replica) || s.replica.Works(w.Process)
+	needed = s.replica.Loading() || s.replica.Works(w.Process)
 	if needed {
 		s.unreadable = frame.Clip(why)
 	}
@@ -152,26 +152,23 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 }
 
 // Rewound reports that the store has lost writes to a shard that it had confirmed.
-func (d *Driver) Rewound(shard segue.ShardID) { d.with(shard, protocol.Rewound) }
+func (d *Driver) Rewound(shard segue.ShardID) { d.with(shard, (*Replica).Rewound) }
 
 // Incomplete reports whether this node owns a shard that it has yet to read from the store, or to write there in
 // full.
 func (d *Driver) Incomplete() (incomplete bool) {
 	for _, s := range d.slots {
-		d.Inspect(s.shard, func(r *Replica) { incomplete = incomplete || protocol.Incomplete(r) })
+		d.Inspect(s.shard, func(r *Replica) { incomplete = incomplete || r.Incomplete() })
 	}
 
 	return incomplete
 }
 
-// Loading reports whether a replica owns a shard that it is still reading from the store.
-func Loading(r *Replica) bool { return protocol.Loading(r) }
-
 // Settle records in the store that no acknowledged write is missing from it. The node must have
 // stopped serving.
 func (d *Driver) Settle() {
 	for _, s := range d.slots {
-		d.with(s.shard, func(r *Replica, _ Moment, _ *Effects) { protocol.Settle(r) })
+		d.with(s.shard, func(r *Replica, _ Moment, _ *Effects) { r.Settle() })
 	}
 }
 
@@ -201,7 +198,7 @@ func (d *Driver) SetStorageFault(fault string) {
 		s.barrier.Fail(fault, out)
 		d.carryOut(s, out)
 
-		if open := protocol.BorrowView(s.replica).Session; open.To == d.cfg.Self {
+		if open := s.replica.BorrowView().Session; open.To == d.cfg.Self {
 			d.decline(s.shard, open.ID, fault)
 		}
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // Yield hands back an [EffectRun] that the host has not begun, in place of [Driver.Ran]. Its request or timer stays first
@@ -13,11 +12,11 @@ import (
 // The host must call proceed later, without a shard's lock. If a turn can start then, proceed passes it to run instead
 // of [Host.Do], under the same rules, and returns true.
 func (d *Driver) Yield(shard segue.ShardID, addr segue.Address, turn uint64) (awaited bool, proceed func(run func(*Effect, *View)) bool) {
-	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { awaited = protocol.Yield(r, addr, turn, at, out) })
+	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { awaited = r.Yield(addr, turn, at, out) })
 
 	return awaited, func(run func(*Effect, *View)) (started bool) {
 		d.at(shard, addr, func(r *Replica, at Moment, out *Effects) {
-			protocol.Proceed(r, addr, at, out)
+			r.Proceed(addr, at, out)
 
 			last := len(*out) - 1
 
@@ -25,7 +24,7 @@ func (d *Driver) Yield(shard segue.ShardID, addr segue.Address, turn uint64) (aw
 			if started {
 				e := &(*out)[last]
 				e.Shard = shard
-				run(e, protocol.BorrowView(r))
+				run(e, r.BorrowView())
 				*out = slices.Delete(*out, last, last+1)
 			}
 		})

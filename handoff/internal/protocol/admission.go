@@ -20,10 +20,10 @@ type admission struct {
 
 // Admitted reports whether this node owns the shard, has opened it, and knows of no loss in it that is unrecorded or
 // unaccepted.
-func (r *Replica) Admitted() bool { return Opened(r) && !r.view.Lossy && !r.view.Unaccepted }
+func (r *Replica) Admitted() bool { return r.Opened() && !r.view.Lossy && !r.view.Unaccepted }
 
 // Opened is like [Replica.Admitted], but is also true if the Raft log has recorded losses that are not accepted yet.
-func Opened(r *Replica) bool {
+func (r *Replica) Opened() bool {
 	for _, p := range r.index.vacant {
 		if (p.lost && !r.view.Unaccepted) || p.broken != "" || p.work == workLoad {
 			return false
@@ -121,7 +121,7 @@ func (r *Replica) admitSuccessor(former *view.View, at Moment, out *Effects) {
 	}
 
 	v := r.judge(&stated, coverage.Found{Keys: r.recount()})
-	r.admit(&v, FormerOwner(r), out)
+	r.admit(&v, r.FormerOwner(), out)
 	r.settleAll(at, out)
 }
 

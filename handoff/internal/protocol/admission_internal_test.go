@@ -132,7 +132,7 @@ func TestProcessDroppedByAStandby(t *testing.T) {
 
 		p.atTarget(func(out *Effects) {
 			r.Applied(view.View{Index: 2, Owner: pairSource, Epoch: 1, Mirror: peer(nodeC), MirrorSession: 4, LastSession: 4}, p.at, out)
-			StandBy(r, view.Session{ID: 5, From: pairSource, To: pairTarget, Pair: true}, out)
+			r.StandBy(view.Session{ID: 5, From: pairSource, To: pairTarget, Pair: true}, out)
 			r.Frame(&frame.Frame{Kind: frame.KindFlip, Session: 5, Process: donor, Exists: true, Record: encode(nil, 0)}, p.at, out)
 
 			if drops {
@@ -142,8 +142,8 @@ func TestProcessDroppedByAStandby(t *testing.T) {
 			r.Frame(&frame.Frame{Kind: frame.KindClose, Session: 5}, p.at, out)
 		})
 
-		if got := p.back[len(p.back)-1].Kind; got != want || MayAdopt(r) == drops {
-			t.Errorf("dropped: %t: the standby answers %s, want %s; it may adopt the shard: %t", drops, got, want, MayAdopt(r))
+		if got := p.back[len(p.back)-1].Kind; got != want || r.MayAdopt() == drops {
+			t.Errorf("dropped: %t: the standby answers %s, want %s; it may adopt the shard: %t", drops, got, want, r.MayAdopt())
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestProcessDroppedByAFetch(t *testing.T) {
 		var fetch Fetch
 
 		r.cfg.Storage.Fetch = func(f Fetch) { fetch = f }
-		Passivate(r, &Barrier{}, at, func(c *Candidate) bool { return c.Process == victim })
+		r.Passivate(&Barrier{}, at, func(c *Candidate) bool { return c.Process == victim })
 		r.Request(victim, &record.Request{}, 2, at, out)
 		r.Fetched(fetch, nil, at, out)
 	})
@@ -173,7 +173,7 @@ func TestProcessDroppedBeforeARepair(t *testing.T) {
 
 	s := newSite(&restartPlan{storage: ownership.StorageShared})
 	s.drop(nodeA)
-	s.on(nodeA, 0, Rewound)
+	s.on(nodeA, 0, (*Replica).Rewound)
 	s.play(t, "A reports a loss")
 
 	if ver, refusal := s.probe(victim); ver != s.acked[1] || len(s.disks[0].chains[1]) == 0 {
@@ -189,7 +189,7 @@ func TestAcceptanceOvertakesAReport(t *testing.T) {
 	s.play(t, "(A cuts over p/1); A CRASHES; (B reports a loss)")
 	s.commit(ownership.ReportLoss{Shard: ownership.ShardEpoch{Epoch: s.log.States[0].Epoch}, Count: 1, Names: []string{victim.String()}})
 	s.accept()
-	s.on(nodeB, 0, Recorded)
+	s.on(nodeB, 0, (*Replica).Recorded)
 	s.expect(t, false)
 }
 

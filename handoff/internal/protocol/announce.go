@@ -66,7 +66,7 @@ func (r *Replica) Announced(turn uint64, done bool) {
 
 // ResumeAnnounced handles the requests that were queued for an announcement, in order. It does nothing while an
 // announcement is pending.
-func ResumeAnnounced(r *Replica, at Moment, out *Effects) {
+func (r *Replica) ResumeAnnounced(at Moment, out *Effects) {
 	if r.announcing != 0 {
 		return
 	}

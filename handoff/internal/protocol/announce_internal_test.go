@@ -55,7 +55,7 @@ func (s *emptyShard) conclude(announcement Effects, done bool, want ...EffectKin
 	s.t.Helper()
 
 	s.Announced(announcement[0].Turn, done)
-	ResumeAnnounced(s.Replica, s.at, &out)
+	s.Replica.ResumeAnnounced(s.at, &out)
 
 	return s.expect(out, want...)
 }

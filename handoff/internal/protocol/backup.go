@@ -8,13 +8,13 @@ import (
 )
 
 // Enumerable reports whether this node serves the shard and knows all its processes.
-func Enumerable(r *Replica, at Moment) bool {
+func (r *Replica) Enumerable(at Moment) bool {
 	return (r.role == Owner || r.role == Opening || r.role == Flipping) && at.Lease && !r.admission.shut
 }
 
 // Inventory calls f for every process of an owner, including quarantined and lost ones. A process
 // is not live if only its reply table remains. The result is false if processes may be missing.
-func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool) {
+func (r *Replica) Inventory(f func(addr segue.Address, live bool)) (complete bool) {
 	r.Each(func(addr segue.Address, _ Mode, _ uint64) { f(addr, true) })
 	r.EachApart(func(addr segue.Address) { f(addr, true) })
 
@@ -29,7 +29,7 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 
 // RequestIDs returns the entries of a process's reply table that belong to request IDs (idempotency keys), to be
 // included in its backup record by [record.Record.Seal].
-func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
+func (r *Replica) RequestIDs(addr segue.Address, now int64) []record.Entry {
 	p := r.find(addr)
 	if p == nil {
 		return nil
@@ -39,7 +39,7 @@ func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
 }
 
 // Remembers reports whether a process has run the request with the given request ID.
-func Remembers(r *Replica, addr segue.Address, id record.ClientID) bool {
+func (r *Replica) Remembers(addr segue.Address, id record.ClientID) bool {
 	p := r.find(addr)
 
 	return p != nil && p.table.Remembers(id)
@@ -48,7 +48,7 @@ func Remembers(r *Replica, addr segue.Address, id record.ClientID) bool {
 // AdoptIDs gives a process the request IDs from its backup, during the turn in which a restore makes the staged
 // process live. The entries get the process's current version, because versions from the backed-up cluster mean
 // nothing here.
-func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
+func (r *Replica) AdoptIDs(addr segue.Address, t record.Table) {
 	p := r.procs[addr]
 	if p == nil || p.work != workTurn {
 		return

@@ -9,18 +9,18 @@ import (
 // copy is newer, but it is the only other one. See docs/internals/mirrors.md.
 
 // KeepBehind makes a new replica keep its copy when it ceases to be the mirror.
-func KeepBehind(r *Replica) { r.keepsBehind = true }
+func (r *Replica) KeepBehind() { r.keepsBehind = true }
 
 // IsBehind reports whether a replica keeps the copy of an ended mirror.
-func IsBehind(r *Replica) bool { return r.behind }
+func (r *Replica) IsBehind() bool { return r.behind }
 
 // StandingBehind describes that copy.
-func StandingBehind(r *Replica) coverage.Standing {
+func (r *Replica) StandingBehind() coverage.Standing {
 	return coverage.Standing{Position: r.position, Doubtful: true, Lacking: true, Behind: true, Processes: uint64(r.Count())}
 }
 
 // ShedBehind drops a copy that is behind, unless its owner has lost its lease. The node calls it when it needs the room.
-func ShedBehind(r *Replica, out *Effects) {
+func (r *Replica) ShedBehind(out *Effects) {
 	if r.behind && !r.view.OwnerFenced && !r.view.OwnerSuspended {
 		r.before = precedent{lost: r.view.Lost, index: r.currentAt(), unaccepted: r.view.Unaccepted}
 		r.forget(out)

@@ -41,8 +41,8 @@ func takenBlock(t *testing.T, wake time.Duration) (*Replica, *[]string) {
 
 		return in, true
 	})
-	SealArrival(a)
-	Checked(r, a, &out)
+	a.Seal()
+	r.Checked(a, &out)
 	r.frameAsTarget(&frame.Frame{Kind: frame.KindTake, Block: &frame.Block{ID: 1}}, Moment{}, &out)
 
 	return r, unpacked

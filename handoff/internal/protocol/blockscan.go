@@ -8,7 +8,7 @@ import (
 
 // EachMember visits the processes that arrived in blocks and have not been unpacked yet, so the host does not know
 // them.
-func EachMember(r *Replica, visit func(addr segue.Address, bytes int, timers []record.Timer)) {
+func (r *Replica) EachMember(visit func(addr segue.Address, bytes int, timers []record.Timer)) {
 	for addr, ref := range byaddress.All(r.dir.packed) {
 		var extras record.Extras
 

@@ -21,7 +21,7 @@ type sentBlock struct {
 }
 
 // Packs reports whether the session may send blocks.
-func Packs(r *Replica) bool {
+func (r *Replica) Packs() bool {
 	return r.role == Flipping && !r.view.Unread && !r.cfg.Apart && !r.compared.avoidsBlocks
 }
 
@@ -33,7 +33,7 @@ func (r *Replica) packable(p *process) bool {
 
 // Pack starts a block of processes of one kind, if any of them is idle. For each process that is left out, an
 // [EffectLater] tells the driver that it still needs a cutover.
-func Pack(r *Replica, list []segue.Address, out *Effects) {
+func (r *Replica) Pack(list []segue.Address, out *Effects) {
 	if r.role != Flipping {
 		return
 	}
@@ -45,7 +45,7 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 	}
 
 	for _, addr := range list {
-		if p := r.procs[addr]; p != nil && Packs(r) && addr.Kind == job.Kind && r.packable(p) {
+		if p := r.procs[addr]; p != nil && r.Packs() && addr.Kind == job.Kind && r.packable(p) {
 			p.turn, p.work = job.turn, workFreeze
 			job.Processes = append(job.Processes, Packable{Key: addr.Key, Table: p.table.Entries(), ver: p.ver})
 
@@ -66,12 +66,12 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 	out.add(Effect{Kind: EffectPack, Session: job.session, Packing: job})
 }
 
-// PackingID returns the session and the ID of the block that p makes.
-func PackingID(p *Packing) (segue.SessionID, uint32) { return p.session, p.id }
+// ID returns the session and the ID of the block that p makes.
+func (p *Packing) ID() (segue.SessionID, uint32) { return p.session, p.id }
 
 // Packed takes the outcome of [EffectPack], and resumes the processes that were paused for encoding. It reports
 // whether a block was sent.
-func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
+func (r *Replica) Packed(job *Packing, at Moment, out *Effects) bool {
 	sends := r.role == Flipping && r.session.ID == job.session
 	block := job.block()
 	members := make([]Packable, 0, len(job.Processes))

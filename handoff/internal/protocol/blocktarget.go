@@ -70,14 +70,14 @@ func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 
 	if b.Swap {
 		r.checkCopies(a)
-		Checked(r, a, out)
+		r.Checked(a, out)
 
 		return
 	}
 
 	if r.cfg.Unpack == nil || r.cfg.Apart || r.target.upToDate {
 		a.checked.hash = sha256.Sum256(a.received)
-		Checked(r, a, out)
+		r.Checked(a, out)
 
 		return
 	}
@@ -90,7 +90,7 @@ func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 }
 
 // Checked reports the outcome of [EffectCheck].
-func Checked(r *Replica, a *Arrival, out *Effects) {
+func (r *Replica) Checked(a *Arrival, out *Effects) {
 	if (!r.role.target() && !r.pairedMirror()) || r.session.ID != a.session {
 		return
 	}

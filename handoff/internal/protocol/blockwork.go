@@ -104,8 +104,8 @@ func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) 
 // Size returns the bytes that were added.
 func (p *Packing) Size() int { return len(p.data) }
 
-// SealBlock hashes the block once the host has added all members. It needs no lock, and precedes [Packed].
-func SealBlock(p *Packing) { p.hash = sha256.Sum256(p.data) }
+// Seal hashes the block once the host has added all members. It needs no lock, and precedes [Packed].
+func (p *Packing) Seal() { p.hash = sha256.Sum256(p.data) }
 
 // An Arrival is the work of an [EffectCheck]: a block that the target converts and checks.
 type Arrival struct {
@@ -145,9 +145,9 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 	}
 }
 
-// SealArrival hashes the received block and frees its buffers after the check. It needs no lock, and precedes
+// Seal hashes the received block and frees its buffers after the check. It needs no lock, and precedes
 // [Checked].
-func SealArrival(a *Arrival) {
+func (a *Arrival) Seal() {
 	scratch := a.checked.data
 	a.checked.hash, a.checked.data = sha256.Sum256(a.received), bytes.Clone(scratch) // the block is long-lived, so drop the spare capacity
 

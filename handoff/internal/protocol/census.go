@@ -61,7 +61,7 @@ func (r *Replica) recount() (found coverage.Census) {
 // accounted reports, normally in constant time, whether the replica holds as many processes as its census counts. If not,
 // a target or mirror acknowledges nothing, so that its session or mirroring ends and the owner keeps its copy.
 func (r *Replica) accounted() bool {
-	return r.census.Count <= Entries(r)-len(r.index.vacant) || r.census.Count <= r.Count()
+	return r.census.Count <= r.Entries()-len(r.index.vacant) || r.census.Count <= r.Count()
 }
 
 // acknowledge sends a frame by which a target or mirror confirms its copy, unless that copy lacks a process.

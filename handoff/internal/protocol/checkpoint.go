@@ -49,7 +49,7 @@ func (r *Replica) Working() []segue.Address {
 // for another release. The caller must include the current period without a lease in at.Outage, which extends the
 // life of request IDs: clients that got no answer meanwhile will retry after the restart.
 func (r *Replica) Keep(at Moment, f func(e *Effect)) {
-	ExtendRetention(r, at)
+	r.ExtendRetention(at)
 	r.expandAll(formPacked)
 
 	for _, p := range r.sorted() {
@@ -70,7 +70,7 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 
 // KeptCoverage returns the coverage of the processes that [Replica.Keep] lists. Its Keys include the ended and lost
 // processes, and exclude the passive ones.
-func KeptCoverage(r *Replica) coverage.Coverage {
+func (r *Replica) KeptCoverage() coverage.Coverage {
 	c := r.stated()
 	c.Mirror, c.Index = r.role == Mirroring, r.currentAt()
 
@@ -105,7 +105,7 @@ type Saved struct {
 
 // Restore is like [Replica.Applied] for a log entry that gives this node a shard from its checkpoint. The argument saved
 // may be nil.
-func Restore(r *Replica, v view.View, saved *Saved, at Moment, out *Effects) {
+func (r *Replica) Restore(v view.View, saved *Saved, at Moment, out *Effects) {
 	r.admission.saved = saved
 	r.Applied(v, at, out)
 
@@ -157,6 +157,6 @@ func (r *Replica) restore(at Moment, out *Effects) {
 
 	verdict := r.judge(&stated, found)
 	r.admission.saved = nil
-	r.admit(&verdict, FormerOwner(r), out)
+	r.admit(&verdict, r.FormerOwner(), out)
 	r.settleAll(at, out)
 }

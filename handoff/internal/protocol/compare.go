@@ -25,7 +25,7 @@ type comparisons struct {
 }
 
 // OnMismatch makes an owner call report when another copy differs from its own. The function must not block.
-func OnMismatch(r *Replica, report func(difference string)) { r.compared.report = report }
+func (r *Replica) OnMismatch(report func(difference string)) { r.compared.report = report }
 
 // versions sums the versions of all the replica's processes, in any mode. It scans all but the passive processes, whose
 // sums are kept up to date.
@@ -47,7 +47,7 @@ func (r *Replica) versions() (sum coverage.Versions) {
 
 // Audit makes an owner report any process that has vanished from its shard. It returns whether the Raft log has recorded
 // all losses that the replica knows of.
-func Audit(r *Replica, out *Effects) bool {
+func (r *Replica) Audit(out *Effects) bool {
 	r.audit(out)
 
 	return len(r.losses.unrecorded) == 0
@@ -55,9 +55,9 @@ func Audit(r *Replica, out *Effects) bool {
 
 // Compare starts a comparison of an owner's copy with its mirror's. It does nothing until the Raft log has recorded the
 // owner's losses, because a mirror that ends retains its copy only for a recorded loss.
-func Compare(r *Replica, out *Effects) {
+func (r *Replica) Compare(out *Effects) {
 	// In a swap, the mirror runs turns whose results travel on another stream.
-	if !r.mirror.inSync() || (r.role != Owner && !r.session.Pair) || r.admission.shut || !Audit(r, out) {
+	if !r.mirror.inSync() || (r.role != Owner && !r.session.Pair) || r.admission.shut || !r.Audit(out) {
 		return
 	}
 
@@ -69,7 +69,7 @@ func Compare(r *Replica, out *Effects) {
 // compareTarget starts the comparison for which a commit waits, once every process was sent. A swap needs none,
 // because the mirror checks the version of each process that it takes over.
 func (r *Replica) compareTarget(out *Effects) {
-	if r.role != Flipping || r.source.local > 0 || r.swaps() || (Entries(r) == 0 && r.source.comparing == 0) {
+	if r.role != Flipping || r.source.local > 0 || r.swaps() || (r.Entries() == 0 && r.source.comparing == 0) {
 		return
 	}
 
@@ -128,7 +128,7 @@ func (r *Replica) comparedAtCopy(f *frame.Frame, out *Effects) {
 }
 
 // judgeMirror ends a mirror whose copy differs from the owner's, so that a pairing replaces that copy. Unless the mirror
-// is merely behind, the owner first records a loss, which makes the mirror retain its copy. The host then calls [Compare]
+// is merely behind, the owner first records a loss, which makes the mirror retain its copy. The host then calls [Replica.Compare]
 // again.
 func (r *Replica) judgeMirror(c *frame.Comparison, out *Effects) {
 	if c.Owner == c.Copy || r.mirror.lost {

@@ -19,13 +19,13 @@ func has(list []Effect, kind EffectKind) bool {
 // mismatches counts the mismatches that the source finds.
 func (p *pair) mismatches() *int {
 	count := new(int)
-	OnMismatch(p.source, func(string) { *count++ })
+	p.source.OnMismatch(func(string) { *count++ })
 
 	return count
 }
 
 func (p *pair) compare() {
-	p.atSource(func(out *Effects) { Compare(p.source, out) })
+	p.atSource(func(out *Effects) { p.source.Compare(out) })
 	p.carry()
 }
 
@@ -62,7 +62,7 @@ func TestComparisonIsExact(t *testing.T) {
 	for name, change := range map[string]func(p *pair){
 		"writes in flight": func(p *pair) {
 			p.write(1, true)
-			p.atSource(func(out *Effects) { Compare(p.source, out) })
+			p.atSource(func(out *Effects) { p.source.Compare(out) })
 			p.write(2, true)
 		},
 		"ended":                 func(p *pair) { p.write(1, false) },
@@ -108,19 +108,19 @@ func TestMirrorRetainsWhatItsOwnerLacks(t *testing.T) {
 			return disposal.Judge(e)
 		}
 
-		ConfirmLosses(p.source)
+		p.source.ConfirmLosses()
 		damage(p.source)
 		p.compare()
 		p.compare()
 
-		if loss, _ := Unrecorded(p.source); !slices.Equal(loss.Names, []string{want}) || has(p.sent, EffectOutOfSync) {
+		if loss, _ := p.source.Unrecorded(); !slices.Equal(loss.Names, []string{want}) || has(p.sent, EffectOutOfSync) {
 			t.Fatalf("the owner reports %q, want %q; effects: %+v", loss.Names, want, p.sent)
 		}
 
 		v := p.source.view
 		v.Unaccepted, v.Lossy = true, coverage.Unlisted([]string{want})
 		p.applied(v)
-		p.atSource(func(out *Effects) { Recorded(p.source, p.at, out) })
+		p.atSource(func(out *Effects) { p.source.Recorded(p.at, out) })
 		p.compare()
 		p.take(&p.sent, EffectOutOfSync)
 

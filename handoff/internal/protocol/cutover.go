@@ -35,7 +35,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 	}
 
 	if p.disk&unstorable != 0 { // the store lacks p's current state, on which the target's updates would build
-		Unmovable(r, p.addr, unstorableDetail(p), out)
+		r.Unmovable(p.addr, unstorableDetail(p), out)
 
 		return
 	}
@@ -49,7 +49,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 	if p.damage != intact {
 		// A panic has damaged the state. Sending it would overwrite the good copy from which p is to be restored.
 		p.damage = rollbackDue
-		Abort(r, r.session.ID, p.addr.String()+" waits to be restored after a handler panic", false, p.addr, out)
+		r.Abort(r.session.ID, p.addr.String()+" waits to be restored after a handler panic", false, p.addr, out)
 
 		return
 	}
@@ -99,7 +99,7 @@ func (r *Replica) Frozen(
 
 	switch fits := r.fits(p); { // the target may have refused a chunk meanwhile
 	case fits && failed != "":
-		Unmovable(r, addr, failed, out)
+		r.Unmovable(addr, failed, out)
 
 		fallthrough
 	case !fits || r.role != Flipping:
@@ -160,11 +160,11 @@ func (r *Replica) Left(addr segue.Address, turn uint64, at Moment, out *Effects)
 
 // Unmovable handles a process that cannot be encoded. It proposes a quarantine if that is allowed. Otherwise it
 // aborts the session, and has the shard held unless it is mirrored.
-func Unmovable(r *Replica, addr segue.Address, failed string, out *Effects) {
+func (r *Replica) Unmovable(addr segue.Address, failed string, out *Effects) {
 	if r.role == Flipping && !r.mirrored() && r.unfit(addr, failed) {
 		r.isolate(addr, out)
 	} else {
-		Abort(r, r.session.ID, failed, !r.mirrored(), addr, out)
+		r.Abort(r.session.ID, failed, !r.mirrored(), addr, out)
 	}
 }
 
@@ -209,17 +209,17 @@ func (r *Replica) Unlocal() []segue.Address {
 	return list
 }
 
-// DeferProposal keeps a source in role Flipping until [ResumeProposal], as a late acknowledgment would. In particular,
+// DeferProposal keeps a source in role Flipping until [Replica.ResumeProposal], as a late acknowledgment would. In particular,
 // the source does not seal a standby's copy meanwhile. Once that copy is sealed, a failure of the standby costs the shard
 // its old mirror.
-func DeferProposal(r *Replica, id segue.SessionID) {
+func (r *Replica) DeferProposal(id segue.SessionID) {
 	if r.session.ID == id && r.role == Flipping {
 		r.source.deferred = true
 	}
 }
 
 // ResumeProposal undoes [DeferProposal].
-func ResumeProposal(r *Replica, id segue.SessionID, out *Effects) {
+func (r *Replica) ResumeProposal(id segue.SessionID, out *Effects) {
 	if r.session.ID == id {
 		r.source.deferred = false
 		r.propose(out)
@@ -250,7 +250,7 @@ func (r *Replica) propose(out *Effects) {
 
 // tally counts the processes that were cut over and are still delegated.
 func (r *Replica) tally() Tally {
-	t := Tally{Bytes: r.source.copied, Processes: uint64(Passive(r))}
+	t := Tally{Bytes: r.source.copied, Processes: uint64(r.Passive())}
 
 	for _, p := range r.procs {
 		if p.mode != Delegated || (p.flip == (segue.Digest{}) && !p.counts) {

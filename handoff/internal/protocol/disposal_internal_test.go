@@ -58,13 +58,13 @@ func TestHeirWithoutACopyReportsDespiteAnEarlierLoss(t *testing.T) {
 
 	for lost, want := range map[uint64]bool{3: true, 5: false} { // 5: the leader has recorded this loss too
 		r := NewReplica(ReplicaConfig{Self: self})
-		ConfirmLosses(r)
+		r.ConfirmLosses()
 
 		r.view = view.View{Owner: source, Lossy: true, Unaccepted: true, Lost: 3, Session: view.Session{ID: 1, From: source, To: self}}
 		r.Applied(view.View{Owner: self, Epoch: 9, Lossy: true, Unaccepted: true, Lost: lost}, Moment{}, new(Effects))
 
-		if _, reported := Unrecorded(r); reported != want || Opened(r) == want {
-			t.Errorf("with %d lost processes in the log: reported %t, opened %t, want a report: %t", lost, reported, Opened(r), want)
+		if _, reported := r.Unrecorded(); reported != want || r.Opened() == want {
+			t.Errorf("with %d lost processes in the log: reported %t, opened %t, want a report: %t", lost, reported, r.Opened(), want)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestOnlyAnOwnersCopyIsLaterThanItsLoss(t *testing.T) {
 		v.Unaccepted, v.Accepted = true, c.accepted
 		r.Applied(v, Moment{}, new(Effects))
 
-		if got := KeptCoverage(r).Index; got != c.want {
+		if got := r.KeptCoverage().Index; got != c.want {
 			t.Errorf("%s: the copy states index %d, want %d", name, got, c.want)
 		}
 	}

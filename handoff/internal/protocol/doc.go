@@ -3,7 +3,4 @@
 // A [Replica] takes events and appends [Effects] for its caller to execute. The package does
 // no I/O, reads no clock, takes no lock and starts no goroutine, so tests can explore every
 // interleaving. The specification is docs/internals/handoff.md.
-//
-// Package handoff publishes most types as aliases, which makes their exported fields and
-// methods public API. Operations that only its driver needs are therefore functions.
 package protocol

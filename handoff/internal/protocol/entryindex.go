@@ -109,7 +109,7 @@ func (t *entryTable) running() iter.Seq[*process] {
 }
 
 // CountKinds is [Replica.Count] by kind.
-func CountKinds(r *Replica) map[string]int {
+func (r *Replica) CountKinds() map[string]int {
 	kinds := r.dir.Kinds()
 
 	for _, c := range r.index.kinds {

@@ -13,7 +13,7 @@ import (
 
 func (w *world) blockActions(x int, add adder) {
 	r := w.rep[x]
-	if !Packs(r) || int(r.source.lastBlock) >= w.plan.blocks {
+	if !r.Packs() || int(r.source.lastBlock) >= w.plan.blocks {
 		return
 	}
 
@@ -22,7 +22,7 @@ func (w *world) blockActions(x int, add adder) {
 
 		if p := r.procs[list[0]]; p != nil && r.packable(p) {
 			add(false, func(w *world) bool {
-				w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Pack(r, list, out) })
+				w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { r.Pack(list, out) })
 
 				return true
 			}, "%s packs %s", nodeName(x), list)
@@ -60,9 +60,9 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 			}
 		}
 
-		SealBlock(&job)
+		(&job).Seal()
 		job.data = bytes.Clone(job.data) // without its spare capacity
-		Packed(w.rep[x], &job, w.moment(x), &out)
+		w.rep[x].Packed(&job, w.moment(x), &out)
 	} else {
 		a := e.Arrival.clone()
 
@@ -75,8 +75,8 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 
 			return in, !misfit && (!fails || key != a.Block.Keys[0])
 		})
-		SealArrival(a)
-		Checked(w.rep[x], a, &out)
+		a.Seal()
+		w.rep[x].Checked(a, &out)
 	}
 
 	w.do(x, 0, out)

@@ -17,7 +17,7 @@ func (p *plan) firstVersion() uint64 {
 }
 
 func (w *world) ownComparisons(x int) {
-	OnMismatch(w.rep[x], func(difference string) {
+	w.rep[x].OnMismatch(func(difference string) {
 		if (w.plan.compares || w.plan.patches) && w.plan.mutate == nil {
 			w.fail("I14: %s finds a mismatch: %s", nodeName(x), difference)
 		}
@@ -31,7 +31,7 @@ func (w *world) compareActions(x int, add adder) {
 
 	add(false, func(w *world) bool {
 		w.compared = true
-		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Compare(r, out) })
+		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { r.Compare(out) })
 
 		return true
 	}, "%s compares its copy with the mirror's", nodeName(x))

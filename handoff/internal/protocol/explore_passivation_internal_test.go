@@ -112,9 +112,9 @@ func (w *world) passivationActions(x int, add adder) {
 		}
 	}
 
-	to, pair := Destination(r)
+	to, pair := r.Destination()
 	if s := (view.Session{To: to, Pair: pair, Bake: w.plan.bake}); to != (view.Peer{}) && !r.sendable(s) {
-		on(false, func(r *Replica, _ *Effects) { Prefetch(r, s, 0) }, "%s prefetches the shard", name)
+		on(false, func(r *Replica, _ *Effects) { r.Prefetch(s, 0) }, "%s prefetches the shard", name)
 	}
 
 	if w.stores.reads[x].fetch.Turn != 0 {
@@ -142,7 +142,7 @@ func (w *world) passivate(x int, addr segue.Address) (left bool) {
 	w.on(x, w.rep[x], func(r *Replica, at Moment, _ *Effects) {
 		r.passive.heldUntil = 0 // any time may have passed
 
-		n, _ := Passivate(r, barrier, at, func(c *Candidate) bool {
+		n, _ := r.Passivate(barrier, at, func(c *Candidate) bool {
 			if c.Process == addr {
 				delete(w.state[x], addr)
 			}

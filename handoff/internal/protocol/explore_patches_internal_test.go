@@ -37,7 +37,7 @@ func (w *world) patch(x int, e *Effect, res *Ran) {
 
 // receive is the driver's handling of a frame. Only a passivated copy may lack the base of a patch.
 func (w *world) receive(x, stream int, r *Replica, f *frame.Frame, at Moment, out *Effects) (known bool) {
-	if err := ApplyPatch(r, f); err == nil || w.breaks("a patch that does not apply ends its stream") {
+	if err := r.ApplyPatch(f); err == nil || w.breaks("a patch that does not apply ends its stream") {
 		return r.Frame(f, at, out)
 	}
 

@@ -190,8 +190,8 @@ func (w *trio) finishBlock(x int, e *Effect) {
 	if a := e.Arrival; a != nil {
 		a = a.clone()
 		a.Check(func(_ string, in frame.Contents) (frame.Contents, bool) { return in, true })
-		SealArrival(a)
-		w.on(x, func(r *Replica, _ Moment, out *Effects) { Checked(r, a, out) })
+		a.Seal()
+		w.on(x, func(r *Replica, _ Moment, out *Effects) { r.Checked(a, out) })
 
 		return
 	}
@@ -201,9 +201,9 @@ func (w *trio) finishBlock(x int, e *Effect) {
 		w.violation = err.Error()
 	}
 
-	SealBlock(job)
+	job.Seal()
 	job.data = slices.Clone(job.data) // without its spare capacity
-	w.on(x, func(r *Replica, at Moment, out *Effects) { Packed(r, job, at, out) })
+	w.on(x, func(r *Replica, at Moment, out *Effects) { r.Packed(job, at, out) })
 }
 
 func (w *trio) send(from int, f *frame.Frame) {
@@ -274,12 +274,12 @@ func (w *trio) steps() []trioStep {
 	}
 
 	a := w.rep[nodeA]
-	add(a.session.ID == 1, "A starts", atOwner(func(r *Replica, _ Moment, out *Effects) { ReplaceMirror(r, s, out) }))
+	add(a.session.ID == 1, "A starts", atOwner(func(r *Replica, _ Moment, out *Effects) { r.ReplaceMirror(s, out) }))
 	add(a.role == Flipping, "A copies", atOwner(func(r *Replica, _ Moment, out *Effects) { r.Flip(addr, out) }))
-	add(Packs(a) && a.source.lastBlock == 0, "A packs", atOwner(func(r *Replica, _ Moment, out *Effects) { Pack(r, worldKinds[:1], out) }))
+	add(a.Packs() && a.source.lastBlock == 0, "A packs", atOwner(func(r *Replica, _ Moment, out *Effects) { r.Pack(worldKinds[:1], out) }))
 	fault(a.role.source(), "o", atOwner(func(r *Replica, _ Moment, out *Effects) { r.Retreat(s.ID, "timeout", false, out) }))
 
-	withdraw := atOwner(func(r *Replica, at Moment, out *Effects) { Withdraw(r, s.ID, at, out) })
+	withdraw := atOwner(func(r *Replica, at Moment, out *Effects) { r.WithdrawPairing(s.ID, at, out) })
 	add(w.withdraws, "A withdraws", func(w *trio) { w.withdraws = false; withdraw(w) })
 
 	draining := t.Members[s.To.Node].Draining
@@ -328,7 +328,7 @@ func (w *trio) steps() []trioStep {
 	add(recoverable, "the leader recovers", func(w *trio) {
 		w.commit(ownership.Recover{Shard: ownership.ShardEpoch{Epoch: row.Epoch}, To: heir, ToInc: inc, Known: 1})
 	})
-	add(!recoverable && !t.Live(row.Owner, row.OwnerInc) && (w.dead[nodeC] || !MayAdopt(w.rep[nodeC])), "the leader records a loss", (*trio).lose)
+	add(!recoverable && !t.Live(row.Owner, row.OwnerInc) && (w.dead[nodeC] || !w.rep[nodeC].MayAdopt()), "the leader records a loss", (*trio).lose)
 
 	return list
 }
@@ -338,7 +338,7 @@ func (w *trio) receive(x int, f frame.Frame) {
 
 	w.on(x, func(r *Replica, at Moment, out *Effects) {
 		if f.Kind == frame.KindHello {
-			if !StandBy(r, w.session(), out) {
+			if !r.StandBy(w.session(), out) {
 				w.broken[1], w.flight[1] = true, [2][]frame.Frame{}
 			}
 		} else if !r.Frame(&f, at, out) {

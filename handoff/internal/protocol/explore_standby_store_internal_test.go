@@ -38,7 +38,7 @@ func (w *trio) disk(x int) *disk {
 
 // persist is [world.persist].
 func (w *trio) persist(x int, out *Effects) {
-	s, writes := &w.stores[x], slices.Clone(TakeWrites(w.rep[x]))
+	s, writes := &w.stores[x], slices.Clone(w.rep[x].TakeWrites())
 
 	s.barrier = s.barrier.clone()
 	s.barrier.Issue(writes, 0, Moment{})

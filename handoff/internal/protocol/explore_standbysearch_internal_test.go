@@ -19,7 +19,7 @@ func (w *trio) check() {
 			w.checkStore(x)
 		}
 
-		if Loading(r) {
+		if r.Loading() {
 			continue
 		}
 

@@ -348,8 +348,8 @@ func (w *world) apply(x int) {
 
 			var p *process
 
-			w.on(x, w.shard(x, id), func(r *Replica, _ Moment, out *Effects) { p = Dissolve(r, addr, out) })
-			w.on(x, w.rep[x], func(r *Replica, at Moment, out *Effects) { Rejoin(r, addr, p, at, out) })
+			w.on(x, w.shard(x, id), func(r *Replica, _ Moment, out *Effects) { p = r.Dissolve(addr, out) })
+			w.on(x, w.rep[x], func(r *Replica, at Moment, out *Effects) { r.Rejoin(addr, p, at, out) })
 		}
 	}
 
@@ -372,7 +372,7 @@ func (w *world) applyApart(x int, before, after *ownership.Table, i int) {
 		other.switches, other.cfg.Storage = newSwitches(w.plan.off), w.plan.store(x)
 		w.apart[x] = append(w.apart[x], other)
 
-		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Isolate(r, addr, other, out) })
+		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { r.Isolate(addr, other, out) })
 	}
 
 	w.applyTo(x, before, after, id)

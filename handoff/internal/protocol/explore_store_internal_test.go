@@ -134,7 +134,7 @@ func (w *world) seedStore() {
 		}
 	}
 
-	for _, write := range TakeWrites(r) {
+	for _, write := range r.TakeWrites() {
 		d.apply(&write)
 	}
 }
@@ -142,7 +142,7 @@ func (w *world) seedStore() {
 // persist queues the writes of an event and returns the effects that need not wait, as the driver does.
 func (w *world) persist(x int, shard segue.ShardID, effects Effects) Effects {
 	s, r := &w.stores, w.shard(x, shard)
-	writes := slices.Clone(TakeWrites(r))
+	writes := slices.Clone(r.TakeWrites())
 
 	s.barriers[x][shard].Issue(writes, 0, w.moment(x))
 	s.barriers[x][shard].Hold(s.owned[x][shard], w.moment(x), &effects)
@@ -191,7 +191,7 @@ func (w *world) rewindActions(x int, add adder) {
 	if (w.stores.untold[x] && !w.stores.untold[1-x]) || (w.stores.untold[x] && w.rep[x].owner()) {
 		add(false, func(w *world) bool {
 			w.stores.untold[x] = false
-			w.on(x, w.rep[x], Rewound)
+			w.on(x, w.rep[x], (*Replica).Rewound)
 
 			return true
 		}, "%s learns of the rewind", nodeName(x))

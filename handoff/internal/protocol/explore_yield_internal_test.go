@@ -18,7 +18,7 @@ func (w *world) yieldActions(x int, add adder) {
 			w.yields++
 			w.yielded[x][slices.Index(worldKinds, e.Process)]++
 			w.work[x] = slices.Delete(w.work[x], i, i+1)
-			w.on(x, w.of(x, e.Process), func(r *Replica, at Moment, out *Effects) { Yield(r, e.Process, e.Turn, at, out) })
+			w.on(x, w.of(x, e.Process), func(r *Replica, at Moment, out *Effects) { r.Yield(e.Process, e.Turn, at, out) })
 
 			return true
 		}, "a turn of %s YIELDS at %s", e.Process, nodeName(x))
@@ -32,7 +32,7 @@ func (w *world) yieldActions(x int, add adder) {
 		add(false, func(w *world) bool {
 			w.change(x)
 			w.yielded[x][i]--
-			w.on(x, w.of(x, addr), func(r *Replica, at Moment, out *Effects) { Proceed(r, addr, at, out) })
+			w.on(x, w.of(x, addr), func(r *Replica, at Moment, out *Effects) { r.Proceed(addr, at, out) })
 
 			return true
 		}, "%s proceeds at %s", addr, nodeName(x))

@@ -91,7 +91,7 @@ func (r *Replica) confirmed(p *process, ver uint64) bool {
 }
 
 // NeedsConfirm reports whether a follower has to confirm a frame of a kind.
-func NeedsConfirm(r *Replica, k frame.FrameKind) bool {
+func (r *Replica) NeedsConfirm(k frame.FrameKind) bool {
 	if r.pairing() {
 		return k == frame.KindMirror || k == frame.KindFlip || k == frame.KindTake
 	}
@@ -119,7 +119,7 @@ func (r *Replica) update(f *follower, p *process, c *call, res *Ran, out *Effect
 		r.loseMirror(reason, out)
 	} else {
 		f.lost = true
-		Abort(r, f.link, reason, false, p.addr, out)
+		r.Abort(f.link, reason, false, p.addr, out)
 	}
 }
 

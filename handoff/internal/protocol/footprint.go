@@ -5,7 +5,7 @@ const envelopeBytes = 64
 
 // Footprint estimates the bytes that a replica in any role adds to a checkpoint, excluding the states that the host
 // holds. The result versions is the sum of the versions in memory, so it changes whenever one of those states does.
-func Footprint(r *Replica) (bytes, versions uint64) {
+func (r *Replica) Footprint() (bytes, versions uint64) {
 	for addr, e := range r.dir.All(formCompacted | formPacked) {
 		size := envelopeBytes + len(addr.Kind) + len(addr.Key)
 		if e.form == formPacked {

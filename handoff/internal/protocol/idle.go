@@ -25,7 +25,7 @@ func (r *Replica) idleAtCutover(p *process) time.Duration {
 
 // PackedIdleTimes returns the known idle times of the processes that arrived in blocks and have not been unpacked
 // for the host yet.
-func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
+func (r *Replica) PackedIdleTimes(now int64) iter.Seq2[segue.Address, time.Duration] {
 	return func(yield func(segue.Address, time.Duration) bool) {
 		for addr, ref := range byaddress.All(r.dir.packed) {
 			m := ref.member()

@@ -49,7 +49,7 @@ func (in *incoming) entry(mode Mode) *process {
 // install is the only way into a replica for a process that existed before. It makes the entry and
 // passes the state to the host, unless this node only mirrors it.
 func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
-	probeInstall(r, in.from)
+	r.probeInstall(in.from)
 
 	var p *process
 

@@ -62,7 +62,7 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 		return
 	}
 
-	probeLoaded(r, l)
+	r.probeLoaded(l)
 
 	r.position = r.position.Latest(l.Coverage.Position)
 
@@ -81,7 +81,7 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	verdict := r.judgeLoaded(l, damaged)
 	r.noteResumption(l, &verdict)
 	r.admission.deferred = coverage.Verdict{}
-	r.enforce(&verdict, FormerOwner(r), out)
+	r.enforce(&verdict, r.FormerOwner(), out)
 
 	r.disk.current = false
 	r.disk.complete = whole
@@ -152,7 +152,7 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 	}
 
 	verdict := r.judge(&stated, l.found())
-	r.enforce(&verdict, FormerOwner(r), out)
+	r.enforce(&verdict, r.FormerOwner(), out)
 
 	p := r.procs[addr]
 	p.listed = placeholder.listed
@@ -185,4 +185,4 @@ func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 	return s.Record.Bytes != nil && !s.Gap
 }
 
-func (r *Replica) reportStored(lost []string, out *Effects) { r.lose(FormerOwner(r), lost, out) }
+func (r *Replica) reportStored(lost []string, out *Effects) { r.lose(r.FormerOwner(), lost, out) }

@@ -47,8 +47,8 @@ func (l *losses) holdBack(p *process) bool {
 	return slices.ContainsFunc(l.unrecorded, func(loss Loss) bool { return p.lost || slices.Contains(loss.Names, p.addr.String()) })
 }
 
-// InheritLosses gives a shard the unrecorded losses of a quarantined process that is about to [Rejoin] it.
-func InheritLosses(r, apart *Replica, out *Effects) {
+// InheritLosses gives a shard the unrecorded losses of a quarantined process that is about to [Replica.Rejoin] it.
+func (r *Replica) InheritLosses(apart *Replica, out *Effects) {
 	for _, loss := range apart.losses.unrecorded {
 		r.lose(loss.From, loss.Names, out)
 	}
@@ -72,7 +72,7 @@ func (r *Replica) lose(holder view.Peer, names []string, out *Effects) {
 }
 
 // Lose reports that this node has given up the state of a process.
-func Lose(r *Replica, addr segue.Address, out *Effects) {
+func (r *Replica) Lose(addr segue.Address, out *Effects) {
 	r.lose(r.cfg.Self, []string{addr.String()}, out)
 }
 
@@ -86,11 +86,11 @@ func (r *Replica) report(l Loss, out *Effects) {
 	}
 }
 
-// ConfirmLosses makes a new replica keep each loss until [Recorded] is called for it.
-func ConfirmLosses(r *Replica) { r.confirmsLosses = true }
+// ConfirmLosses makes a new replica keep each loss until [Replica.Recorded] is called for it.
+func (r *Replica) ConfirmLosses() { r.confirmsLosses = true }
 
 // Unrecorded returns the oldest loss that the log lacks, if there is one.
-func Unrecorded(r *Replica) (Loss, bool) {
+func (r *Replica) Unrecorded() (Loss, bool) {
 	if len(r.losses.unrecorded) == 0 {
 		return Loss{}, false
 	}
@@ -98,8 +98,8 @@ func Unrecorded(r *Replica) (Loss, bool) {
 	return r.losses.unrecorded[0], true
 }
 
-// Recorded tells the replica that the Raft log has recorded the loss that [Unrecorded] returns.
-func Recorded(r *Replica, at Moment, out *Effects) {
+// Recorded tells the replica that the Raft log has recorded the loss that [Replica.Unrecorded] returns.
+func (r *Replica) Recorded(at Moment, out *Effects) {
 	if r.losses.overtaken { // report the loss again, or its processes would stay refused with no record left to accept
 		r.losses.overtaken = false
 

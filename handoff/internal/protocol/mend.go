@@ -37,7 +37,7 @@ func (r *Replica) trackTwin(former *view.View) {
 }
 
 // Holding describes the replica's copy of a process.
-func Holding(r *Replica, addr segue.Address, now int64) Held {
+func (r *Replica) Holding(addr segue.Address, now int64) Held {
 	twin := r.view.Owner
 	if r.owner() {
 		twin = cmp.Or(r.view.Mirror, r.disk.twin)
@@ -66,7 +66,7 @@ func Holding(r *Replica, addr segue.Address, now int64) Held {
 }
 
 // EachPassive calls f for each passive process, with the version that the store has at least.
-func EachPassive(r *Replica, f func(addr segue.Address, ver uint64)) {
+func (r *Replica) EachPassive(f func(addr segue.Address, ver uint64)) {
 	for addr, e := range r.dir.All(formPassive) {
 		f(addr, e.ver)
 	}
@@ -80,7 +80,7 @@ func EachPassive(r *Replica, f func(addr segue.Address, ver uint64)) {
 
 // Mend has an owner deal with a process whose stored record is damaged. It stores a process in memory again, and reports
 // whether it has begun to. It fetches a passive one, which reports the loss unless the journal finds another copy.
-func Mend(r *Replica, addr segue.Address, at Moment, out *Effects) (saves bool) {
+func (r *Replica) Mend(addr segue.Address, at Moment, out *Effects) (saves bool) {
 	if r.role != Owner || r.disk.loading != 0 {
 		return false
 	}
@@ -101,7 +101,7 @@ func Mend(r *Replica, addr segue.Address, at Moment, out *Effects) (saves bool) 
 
 // Remark writes again what the store has of a shard besides its processes. It reports false if the replica cannot tell
 // yet which processes the store must have.
-func Remark(r *Replica) bool {
+func (r *Replica) Remark() bool {
 	if r.role == Idle || r.role == Forwarding || r.disk.loading != 0 || (r.role.target() && !r.target.upToDate) {
 		return false
 	}
@@ -130,14 +130,14 @@ func Remark(r *Replica) bool {
 // verifyCopy starts to check the stored copy of a mirror that a swap is about to make the owner. No node may have read that
 // copy since it was written, and the commit deletes the other one.
 func (r *Replica) verifyCopy() {
-	if r.role == Ready && r.target.upToDate && !r.shared() && r.cfg.Storage.Verify != nil && Entries(r) > 0 {
+	if r.role == Ready && r.target.upToDate && !r.shared() && r.cfg.Storage.Verify != nil && r.Entries() > 0 {
 		r.target.verifying = true
 		r.cfg.Storage.Verify(r.cfg.Shard, r.session.ID)
 	}
 }
 
 // Verified reports the outcome of [Storage].Verify: why the stored copy is unusable, or "" if it is intact.
-func Verified(r *Replica, id segue.SessionID, fault string, out *Effects) {
+func (r *Replica) Verified(id segue.SessionID, fault string, out *Effects) {
 	switch {
 	case id != r.session.ID || !r.target.verifying:
 	case fault == "":

@@ -47,7 +47,7 @@ func TestOutagesDoNotCount(t *testing.T) {
 
 	at.Now += int64(outage + time.Minute)
 	at.Outage += int64(outage)
-	ExtendRetention(r, at)
+	r.ExtendRetention(at)
 	r.Sweep(at.Now)
 
 	if got := ask(once(1), 0); got != EffectReply {
@@ -59,7 +59,7 @@ func TestOutagesDoNotCount(t *testing.T) {
 	}
 
 	at.Now += int64(time.Minute)
-	ExtendRetention(r, at)
+	r.ExtendRetention(at)
 	r.Sweep(at.Now)
 
 	if got := ask(once(1), 0); got != EffectRun {

@@ -159,12 +159,12 @@ func TestDeferredStandbyIsNotSealed(t *testing.T) {
 		r.view.Redundant, r.view.AssignedMirror = true, standby
 
 		s := view.Session{ID: 6, From: pairSource, To: standby, Pair: true}
-		if !ReplaceMirror(r, s, out) {
+		if !r.ReplaceMirror(s, out) {
 			t.Fatal("ReplaceMirror = false")
 		}
 
 		r.Frame(&frame.Frame{Kind: frame.KindWelcome, Session: s.ID, Index: r.view.Index}, p.at, out)
-		DeferProposal(r, s.ID)
+		r.DeferProposal(s.ID)
 		r.Flip(donor, out)
 		r.Frozen(donor, r.procs[donor].turn, encode(nil, 3), "", p.at, out)
 		r.Frame(&frame.Frame{Kind: frame.KindConfirm, Session: s.ID, Process: donor, Ver: 3}, p.at, out)
@@ -176,7 +176,7 @@ func TestDeferredStandbyIsNotSealed(t *testing.T) {
 			r.Unlinked(s.ID, ErrSilent, out)
 		}
 
-		ResumeProposal(r, s.ID, out)
+		r.ResumeProposal(s.ID, out)
 
 		if r.replacement.phase != want || !r.mirror.inSync() {
 			t.Errorf("standby fails: %t: phase %d, want %d; old mirror: %+v", fails, r.replacement.phase, want, r.mirror)

@@ -58,7 +58,7 @@ type Candidate struct {
 
 // Passivate calls release for each idle process that has no unsynced write in b. If release returns true, the host
 // has dropped the state. Passivate returns how many processes left memory and how many remain.
-func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) bool) (left, resident int) {
+func (r *Replica) Passivate(b *Barrier, at Moment, release func(c *Candidate) bool) (left, resident int) {
 	r.passive.now = at.Now - r.outage
 
 	unsynced := make(map[segue.Address]bool, len(b.pending))
@@ -67,7 +67,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 	}
 
 	if !r.mayPassivate(at) || b.fenced || unsynced[segue.Address{}] {
-		return 0, Entries(r) - Passive(r)
+		return 0, r.Entries() - r.Passive()
 	}
 
 	r.expandAll(formPacked)
@@ -116,7 +116,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 		b.shrink()
 	}
 
-	return left, Entries(r) - Passive(r)
+	return left, r.Entries() - r.Passive()
 }
 
 // shrink frees the buffers of an idle barrier, which a session can grow to one element for each process of the
@@ -221,7 +221,7 @@ func (r *Replica) inMemory() bool {
 
 // Prefetch brings a shard into memory if session s needs that, and keeps it there while it is called
 // repeatedly. It reports whether the session may open.
-func Prefetch(r *Replica, s view.Session, now int64) bool {
+func (r *Replica) Prefetch(s view.Session, now int64) bool {
 	if !r.passivates() {
 		return true
 	}
@@ -250,20 +250,22 @@ func Prefetch(r *Replica, s view.Session, now int64) bool {
 	return false
 }
 
-// Prefetched returns the size of the records that [Prefetch] has brought into memory, and whether it is still reading.
-func Prefetched(r *Replica) (bytes int, reading bool) { return r.passive.bytes, r.passive.fetch != 0 }
+// Prefetched returns the size of the records that [Replica.Prefetch] has brought into memory, and whether it is still reading.
+func (r *Replica) Prefetched() (bytes int, reading bool) {
+	return r.passive.bytes, r.passive.fetch != 0
+}
 
 // Unreadable reports whether the last attempt to bring the shard into memory failed.
-func Unreadable(r *Replica) bool { return r.passive.failed && Passive(r) > 0 }
+func (r *Replica) Unreadable() bool { return r.passive.failed && r.Passive() > 0 }
 
 // Passive returns the number of passive processes, except those that have an entry in r.procs, as during a fetch.
-func Passive(r *Replica) int { return r.dir.passive.Len() }
+func (r *Replica) Passive() int { return r.dir.passive.Len() }
 
 // Entries approximates [Replica.Count] in constant time.
-func Entries(r *Replica) int { return len(r.procs) + r.dir.Len() }
+func (r *Replica) Entries() int { return len(r.procs) + r.dir.Len() }
 
 // HasPassive reports whether a process of a kind is passive.
-func HasPassive(r *Replica, kind string) bool { return r.dir.passive[kind] != nil }
+func (r *Replica) HasPassive(kind string) bool { return r.dir.passive[kind] != nil }
 
 // Fetched reports the outcome of a [Fetch]. A whole shard may be reported in parts, the last one empty. For a
 // single process, list is empty if the store does not have it.

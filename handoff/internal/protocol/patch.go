@@ -9,7 +9,7 @@ import (
 // ApplyPatch replaces the patch in a target's result or a mirror update by the whole record, so that the rest of
 // the protocol and the store never see patches. It must precede [Replica.Frame]. After an error the caller must
 // close the stream: this node has missed a write, and must not acknowledge later ones.
-func ApplyPatch(r *Replica, f *frame.Frame) (err error) {
+func (r *Replica) ApplyPatch(f *frame.Frame) (err error) {
 	if !f.Record.IsPatch() {
 		return nil
 	}

@@ -47,7 +47,7 @@ func (r *Replica) shared() bool {
 func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() || r.owner()) }
 
 // TakeWrites returns the writes of the last event. They are valid until the next one.
-func TakeWrites(r *Replica) []Write {
+func (r *Replica) TakeWrites() []Write {
 	r.cover()
 
 	writes := r.disk.writes

@@ -5,16 +5,16 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/probe"
 )
 
-// The functions in this file tell the simulation by which path state enters service. They only read the replica.
+// The methods in this file tell the simulation by which path state enters service. They only read the replica.
 
-func probeIf(r *Replica, taken bool, way probe.Way) {
+func (r *Replica) probeIf(taken bool, way probe.Way) {
 	if taken {
 		probe.Reached(way, r.cfg.Self.Node)
 	}
 }
 
 // probeApplied is called when the replica has a new view, and has not acted on it yet.
-func probeApplied(r *Replica, former *view.View) {
+func (r *Replica) probeApplied(former *view.View) {
 	if !r.owner() {
 		return
 	}
@@ -23,40 +23,40 @@ func probeApplied(r *Replica, former *view.View) {
 
 	switch {
 	case r.cfg.Apart:
-		probeIf(r, fresh && len(r.procs) > 0, probe.QuarantineBegins)
-		probeIf(r, fresh && len(r.procs) == 0, probe.QuarantineRestarts)
+		r.probeIf(fresh && len(r.procs) > 0, probe.QuarantineBegins)
+		r.probeIf(fresh && len(r.procs) == 0, probe.QuarantineRestarts)
 	case fresh:
-		probeIf(r, former.Owner == view.Peer{} && !r.view.Lossy, probe.FirstPlacement)
-		probeIf(r, r.view.Lost > former.Lost, probe.Reassignment)
+		r.probeIf(former.Owner == view.Peer{} && !r.view.Lossy, probe.FirstPlacement)
+		r.probeIf(r.view.Lost > former.Lost, probe.Reassignment)
 	case r.role.target():
-		probeIf(r, !r.view.Recovered, probe.Commit)
-		probeIf(r, r.view.Recovered && !r.target.upToDate, probe.TargetRecovery)
-		probeIf(r, r.view.Recovered && r.target.upToDate, probe.Mirror)
+		r.probeIf(!r.view.Recovered, probe.Commit)
+		r.probeIf(r.view.Recovered && !r.target.upToDate, probe.TargetRecovery)
+		r.probeIf(r.view.Recovered && r.target.upToDate, probe.Mirror)
 	case r.role == Mirroring:
-		probeIf(r, !r.unlogged(), probe.Mirror)
-		probeIf(r, MayAdopt(r), probe.Standby)
+		r.probeIf(!r.unlogged(), probe.Mirror)
+		r.probeIf(r.MayAdopt(), probe.Standby)
 	}
 }
 
 // probeLoaded is called when a whole shard has been read from the store.
-func probeLoaded(r *Replica, l *Loaded) {
+func (r *Replica) probeLoaded(l *Loaded) {
 	if len(l.Processes) == 0 || r.disk.current {
 		return
 	}
 
-	own := FormerOwner(r).Node == r.cfg.Self.Node
+	own := r.FormerOwner().Node == r.cfg.Self.Node
 
-	probeIf(r, r.shared(), probe.SharedStore)
-	probeIf(r, !r.shared() && own, probe.OwnDisk)
-	probeIf(r, !r.shared() && !own, probe.FormerMirror)
+	r.probeIf(r.shared(), probe.SharedStore)
+	r.probeIf(!r.shared() && own, probe.OwnDisk)
+	r.probeIf(!r.shared() && !own, probe.FormerMirror)
 }
 
-func probeInstall(r *Replica, from origin) {
-	probeIf(r, from == fromCheckpoint && !r.cfg.Apart, probe.Checkpoint)
-	probeIf(r, from == fromFetch, probe.PassiveFetch)
+func (r *Replica) probeInstall(from origin) {
+	r.probeIf(from == fromCheckpoint && !r.cfg.Apart, probe.Checkpoint)
+	r.probeIf(from == fromFetch, probe.PassiveFetch)
 }
 
-func probeAdoption(r *Replica) { probeIf(r, true, probe.Standby) }
-func probeAbort(r *Replica)    { probeIf(r, !r.cfg.Apart && !r.session.Pair, probe.Abort) }
-func probeRepair(r *Replica)   { probeIf(r, !r.cfg.Apart, probe.RewindRepair) }
-func probeRejoin(r *Replica)   { probeIf(r, r.owner(), probe.QuarantineEnds) }
+func (r *Replica) probeAdoption() { r.probeIf(true, probe.Standby) }
+func (r *Replica) probeAbort()    { r.probeIf(!r.cfg.Apart && !r.session.Pair, probe.Abort) }
+func (r *Replica) probeRepair()   { r.probeIf(!r.cfg.Apart, probe.RewindRepair) }
+func (r *Replica) probeRejoin()   { r.probeIf(r.owner(), probe.QuarantineEnds) }

@@ -27,7 +27,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 	r.become(Owner)
 	r.forwarded = 0
 	r.assume(takeover, current, out)
-	r.admit(&verdict, FormerOwner(r), out)
+	r.admit(&verdict, r.FormerOwner(), out)
 
 	for _, p := range r.sorted() {
 		r.promoteProcess(p, at, out)

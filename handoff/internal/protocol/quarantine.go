@@ -38,13 +38,13 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	if p != nil && p.disk&passive != 0 {
 		// The target could not read p from the shared store. After the abort this node reads p itself, so the next
 		// session finds it either in memory or lost.
-		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
+		r.Abort(f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
 
 		return
 	}
 
 	if !r.unfit(f.Process, f.Detail) {
-		Abort(r, f.Session, f.Detail, true, f.Process, out)
+		r.Abort(f.Session, f.Detail, true, f.Process, out)
 
 		return
 	}
@@ -53,7 +53,7 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	case r.role != Flipping, r.mirrored(), p != nil && p.paired:
 		// A quarantine is not safe now: the session may already be committed, or a mirror would keep an unusable
 		// copy. Abort instead. The next session quarantines the process, since unfit has noted it.
-		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
+		r.Abort(f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
 	case p != nil && p.mode == Local: // the target rejected one of its chunks, before the cutover
 		r.isolate(f.Process, out)
 	case p != nil && p.mode == Delegated:
@@ -79,7 +79,7 @@ func (r *Replica) isolate(addr segue.Address, out *Effects) {
 }
 
 // Isolate moves a quarantined process from r to its own replica, other. Call it before [Replica.Applied] on other.
-func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
+func (r *Replica) Isolate(addr segue.Address, other *Replica, out *Effects) {
 	insert(&r.quarantined, addr, true)
 	delete(r.unmovable, addr)
 
@@ -91,7 +91,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	p := r.find(addr)
 	if p == nil && r.owner() && r.role.source() { // a session keeps the entry even of an ended process
 		p = r.markLost(addr)
-		Lose(r, addr, out)
+		r.Lose(addr, out)
 	}
 
 	if p == nil {
@@ -129,7 +129,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 
 // Dissolve ends the replica of a quarantined process that returns to its home shard on this node. Call it after
 // [Replica.Applied], and pass its result to [Rejoin].
-func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
+func (r *Replica) Dissolve(addr segue.Address, out *Effects) *Detached {
 	if !r.owner() || (r.role != Owner && r.role != Opening) {
 		return nil // a former owner keeps the replica, to forward late requests
 	}
@@ -154,12 +154,12 @@ func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 
 // Rejoin takes a quarantined process back into its home shard. The argument p is nil if this node does not have
 // the process, which is a loss if it owns the shard.
-func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects) {
+func (r *Replica) Rejoin(addr segue.Address, p *Detached, at Moment, out *Effects) {
 	delete(r.quarantined, addr)
-	probeRejoin(r)
+	r.probeRejoin()
 
 	if r.unlogged() { // the standby's copy is no longer complete
-		StandDown(r, out)
+		r.StandDown(out)
 		r.Retreat(r.session.ID, "a quarantined process rejoined the shard", false, out)
 	}
 
@@ -175,7 +175,7 @@ func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects
 		r.loadProcess(addr).lost = true // the load clears this flag if the store has the process
 	case !r.view.Lossy:
 		v := r.judge(&coverage.Coverage{Lacks: []string{addr.String()}}, coverage.Found{})
-		r.enforce(&v, FormerOwner(r), out)
+		r.enforce(&v, r.FormerOwner(), out)
 	}
 }
 
@@ -189,5 +189,5 @@ func (r *Replica) adopt(p *process) {
 	}
 }
 
-// Detached is a process between [Dissolve] and [Rejoin].
+// Detached is a process between [Replica.Dissolve] and [Rejoin].
 type Detached = process

@@ -22,13 +22,13 @@ func TestHomeWhileOpening(t *testing.T) {
 
 	var donorHere *process
 
-	p.atSource(func(out *Effects) { donorHere = Dissolve(p.source, donor, out) })
+	p.atSource(func(out *Effects) { donorHere = p.source.Dissolve(donor, out) })
 
 	if e := p.take(&p.sent, EffectEnded); e.Session != 5 || p.source.Role() != Idle {
 		t.Errorf("session %d has ended and the replica is %s, want session 5 and idle", e.Session, p.source.Role())
 	}
 
-	p.atSource(func(out *Effects) { Rejoin(home, donor, donorHere, p.at, out) })
+	p.atSource(func(out *Effects) { home.Rejoin(donor, donorHere, p.at, out) })
 
 	if home.Count() != 1 || p.source.Count() != 0 {
 		t.Errorf("the shard has %d processes, the former replica %d, want 1 and 0", home.Count(), p.source.Count())

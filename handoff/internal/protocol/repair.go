@@ -16,7 +16,7 @@ const passiveInRewind = "(possibly: passive processes that had ended and started
 
 // Rewound reports that the store has lost writes to the shard. An owner repairs the shard once no session is open.
 // A node that is about to become the owner repairs it when it does.
-func Rewound(r *Replica, at Moment, out *Effects) {
+func (r *Replica) Rewound(at Moment, out *Effects) {
 	if !r.owner() && !r.role.target() && !r.disk.private {
 		return
 	}
@@ -35,7 +35,7 @@ func Rewound(r *Replica, at Moment, out *Effects) {
 }
 
 // Incomplete reports whether an owner has yet to read its shard, or to write all of it.
-func Incomplete(r *Replica) bool {
+func (r *Replica) Incomplete() bool {
 	return r.owner() && (r.disk.rewound || r.disk.loading != 0 || !r.disk.complete)
 }
 
@@ -47,7 +47,7 @@ func (r *Replica) repair(at Moment, out *Effects) {
 
 	r.disk.rewound, r.disk.former = false, view.Peer{}
 	r.expandAll(formCompacted | formPacked)
-	probeRepair(r)
+	r.probeRepair()
 
 	for _, p := range r.procs {
 		if p.disk&passive == 0 && (p.work != workLoad || p.damage != intact) {

@@ -35,7 +35,7 @@ func (r *Replica) unlogged() bool {
 
 // ReplaceMirror starts a pairing with a standby. It does nothing unless the replica is the
 // owner, without a session, and its mirror is in sync.
-func ReplaceMirror(r *Replica, s view.Session, out *Effects) bool {
+func (r *Replica) ReplaceMirror(s view.Session, out *Effects) bool {
 	v := &r.view
 	if r.role != Owner || v.Session.ID != 0 || s.ID <= v.LastSession || !r.mirror.inSync() || s.To != r.nextMirror() ||
 		!r.disk.movable() || !r.inMemory() {
@@ -127,7 +127,7 @@ func (r *Replica) appliedUnlogged(at Moment, out *Effects) {
 	case v.Session.ID == r.session.ID, v.MirrorSession == r.session.ID: // a snapshot may skip to the standby's commit
 		r.switched(at, out)
 	case v.Session.ID != 0 || v.Epoch != r.replacement.epoch:
-		Withdraw(r, r.session.ID, at, out)
+		r.WithdrawPairing(r.session.ID, at, out)
 	case r.replacement.phase == phaseCopying && r.nextMirror() != r.session.To:
 		r.Retreat(r.session.ID, "the assignment changed", false, out)
 	}
@@ -151,9 +151,9 @@ func (r *Replica) switched(at Moment, out *Effects) {
 	r.settleAll(at, out)
 }
 
-// Withdraw ends an unlogged pairing at the owner: one that was not sealed, or that the log
+// WithdrawPairing ends an unlogged pairing at the owner: one that was not sealed, or that the log
 // has ruled out.
-func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
+func (r *Replica) WithdrawPairing(id segue.SessionID, at Moment, out *Effects) {
 	if id != r.session.ID || !r.unlogged() || !r.role.source() {
 		return
 	}
@@ -165,14 +165,14 @@ func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
 }
 
 // StandBy makes this node the standby of an owner whose session is not in the log.
-func StandBy(r *Replica, s view.Session, out *Effects) bool {
+func (r *Replica) StandBy(s view.Session, out *Effects) bool {
 	v := &r.view
 	if v.Owner != s.From || v.Session.ID != 0 || s.ID <= v.LastSession || v.MirrorSession == 0 || v.Mirror == r.cfg.Self {
 		return false
 	}
 
 	if s.ID > r.session.ID {
-		StandDown(r, out)
+		r.StandDown(out)
 	}
 
 	r.stopLateForwarding(out)
@@ -190,11 +190,11 @@ func StandBy(r *Replica, s view.Session, out *Effects) bool {
 
 func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 	switch {
-	case f.Kind == frame.KindConfirm: // the owner has canceled, see Withdraw
-		StandDown(r, out)
+	case f.Kind == frame.KindConfirm: // the owner has canceled, see WithdrawPairing
+		r.StandDown(out)
 	case f.Kind == frame.KindClose && r.replacement.phase == phaseCopying:
 		if r.declines(out) {
-			StandDown(r, out)
+			r.StandDown(out)
 
 			break
 		}
@@ -210,19 +210,19 @@ func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 }
 
 // MayAdopt reports whether this node has a complete copy that its log does not show.
-func MayAdopt(r *Replica) bool { return r.role == Mirroring && r.replacement.phase >= phaseSealed }
+func (r *Replica) MayAdopt() bool { return r.role == Mirroring && r.replacement.phase >= phaseSealed }
 
 // OpensForOwner reports whether a standby should propose the Open of its pairing, because the owner has ended the old mirror and is
 // suspended. The shard would otherwise wait for the owner's fence. If the log refuses an Open of the owner first, the standby drops
 // its copy at the entry that caused the refusal, and so never commits a stale one.
-func OpensForOwner(r *Replica) bool {
+func (r *Replica) OpensForOwner() bool {
 	v := &r.view
 
-	return MayAdopt(r) && v.MirrorSession == 0 && v.OwnerSuspended && r.replacement.phase == phaseSealed
+	return r.MayAdopt() && v.MirrorSession == 0 && v.OwnerSuspended && r.replacement.phase == phaseSealed
 }
 
 // StandDown drops the copy of a standby, unless its adoption may still be logged.
-func StandDown(r *Replica, out *Effects) {
+func (r *Replica) StandDown(out *Effects) {
 	if r.role == Mirroring && r.unlogged() && r.replacement.phase != phaseProposed {
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
 		r.forget(out)
@@ -232,7 +232,7 @@ func StandDown(r *Replica, out *Effects) {
 // appliedAsStandby follows the log at the standby.
 func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	switch v := &r.view; {
-	case r.owner() && MayAdopt(r):
+	case r.owner() && r.MayAdopt():
 		r.target.upToDate = true
 		r.promote(at, out)
 	case r.owner(): // the copy is incomplete: the leader assigned the shard here without state, and recorded the loss
@@ -246,12 +246,12 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.claim(out)
 	case v.Session.ID != 0, v.MirrorSession == 0 && v.AssignedMirror != r.cfg.Self && r.holds(ruleStandDown):
-		StandDown(r, out) // Raft may now refuse Open; the owner would then go on alone, and this copy become stale
+		r.StandDown(out) // Raft may now refuse Open; the owner would then go on alone, and this copy become stale
 	case v.MirrorSession == 0 && v.OwnerFenced && r.replacement.phase == phaseSealed:
 		r.replacement.phase = phaseProposed
 		out.add(Effect{Kind: EffectCommit, Session: r.session.ID})
-		probeAdoption(r)
-	case OpensForOwner(r):
-		probeAdoption(r)
+		r.probeAdoption()
+	case r.OpensForOwner():
+		r.probeAdoption()
 	}
 }

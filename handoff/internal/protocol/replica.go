@@ -112,7 +112,7 @@ type Replica struct {
 	session view.Session // the present or last one
 	linked  bool         // the stream of the session is up, as far as is known
 	silent  bool         // the stream is down after a timeout or an orderly close, which does not imply that the peer crashed
-	stalled bool         // see [Stalled]
+	stalled bool         // see [Replica.Stalled]
 	closed  bool         // at a former source or a mirror: callers are redirected to the owner instead of forwarded
 
 	// Each is zero outside the roles that use it; see [Replica.become].
@@ -140,7 +140,7 @@ type Replica struct {
 
 	keepsBehind, behind bool // see behind.go
 
-	confirmsLosses bool    // see [ConfirmLosses]
+	confirmsLosses bool    // see [Replica.ConfirmLosses]
 	lostEarlier    bool    // see [Replica.cameWithLoss]
 	inUse          bool    // owner: the cluster knows that the shard has processes
 	announcing     uint64  // owner: the Turn of the pending [EffectAnnounce], 0 for none
@@ -149,7 +149,7 @@ type Replica struct {
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
 	remembersMessages bool  // reply tables still held IDs of messages between processes after the last [Replica.Sweep]
 
-	settled bool // the node is stopping, so all further writes are synchronous; see [Settle]
+	settled bool // the node is stopping, so all further writes are synchronous; see [Replica.Settle]
 	disk    storedCopy
 	passive passivation
 }
@@ -244,7 +244,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	r.track(&former)
 	r.trackMirror()
 	r.trackTwin(&former)
-	probeApplied(r, &former)
+	r.probeApplied(&former)
 
 	if former.Owner != v.Owner { // if processes came with the shard, the cluster already knows that it is in use
 		r.inUse, r.announcing = r.Count() > 0, 0
@@ -361,7 +361,7 @@ func (r *Replica) dropAll(out *Effects) {
 
 // ExtendRetention adds the duration of past outages to the retention of request IDs, because clients
 // keep retrying until they are answered.
-func ExtendRetention(r *Replica, at Moment) {
+func (r *Replica) ExtendRetention(at Moment) {
 	if d := at.Outage - r.outage; d > 0 {
 		r.outage = at.Outage
 		r.expandAll(formPacked)

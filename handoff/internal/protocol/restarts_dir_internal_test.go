@@ -89,7 +89,7 @@ func (s *site) cut(x int) {
 }
 
 func (s *site) keep(r *Replica) checkpoint.Shard {
-	shard := checkpoint.Shard{ID: r.cfg.Shard, Coverage: new(KeptCoverage(r))}
+	shard := checkpoint.Shard{ID: r.cfg.Shard, Coverage: new(r.KeptCoverage())}
 	if s.plan.bug == bugNoRoster {
 		shard.Coverage.Lacks = r.apartNames()
 	}

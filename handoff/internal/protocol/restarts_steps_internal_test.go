@@ -156,7 +156,7 @@ func (s *site) replicaSteps(x int, add func(name string, do func(s *site))) {
 
 		id := r.cfg.Shard
 
-		if _, pending := Unrecorded(r); pending {
+		if _, pending := r.Unrecorded(); pending {
 			add("reports a loss", func(s *site) { s.report(x, id) })
 		}
 
@@ -184,7 +184,7 @@ func (s *site) hasSessionLeft(last segue.SessionID) bool {
 }
 
 func (s *site) mayOpen(x int, r *Replica) bool {
-	to, pair := Destination(r)
+	to, pair := r.Destination()
 	if to.Inc == 0 || !s.hasSessionLeft(r.view.LastSession) || (r.mirrored() && (pair || !r.mirror.inSync())) {
 		return false
 	}
@@ -284,7 +284,7 @@ func (s *site) deliver() {
 func (s *site) open(x int, id segue.ShardID) {
 	r := s.nodes[x].replicas[id]
 	from := s.nodes[x].self
-	to, pair := Destination(r)
+	to, pair := r.Destination()
 	session := view.Session{ID: segue.SessionID(len(s.links) + 1), From: from, To: to, Pair: pair, Bake: r.view.Bake && !pair}
 	s.links = append(slices.Clip(s.links), session)
 
@@ -297,7 +297,7 @@ func (s *site) open(x int, id segue.ShardID) {
 
 // report records the oldest unrecorded loss of a replica.
 func (s *site) report(x int, id segue.ShardID) {
-	loss, _ := Unrecorded(s.nodes[x].replicas[id])
+	loss, _ := s.nodes[x].replicas[id].Unrecorded()
 	report := ownership.ReportLoss{
 		Shard: ownership.ShardEpoch{Shard: id, Epoch: s.log.Table.At(id).Epoch}, Node: loss.From.Node, Inc: loss.From.Inc,
 		Count: uint64(len(loss.Names)), Names: loss.Names, All: loss.Names == nil,
@@ -310,7 +310,7 @@ func (s *site) report(x int, id segue.ShardID) {
 	}
 
 	s.rewound = s.rewound && report.Count == 0
-	s.on(x, id, Recorded)
+	s.on(x, id, (*Replica).Recorded)
 }
 
 func (s *site) accept() {

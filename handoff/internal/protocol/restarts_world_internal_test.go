@@ -232,7 +232,7 @@ func (s *site) newReplica(x int, id segue.ShardID) *Replica {
 		Storage:   (&plan{storage: s.plan.storage, covers: s.plan.bug != bugNoCensus}).store(x),
 		Surrender: surrenderTo(s.surrendered),
 	})
-	ConfirmLosses(r)
+	r.ConfirmLosses()
 
 	return r
 }
@@ -263,7 +263,7 @@ func (s *site) on(x int, id segue.ShardID, event func(r *Replica, at Moment, out
 	event(r, s.nodes[x].moment(), &out)
 
 	for i := 0; ; i++ {
-		s.store(x, TakeWrites(r))
+		s.store(x, r.TakeWrites())
 
 		if i == len(out) {
 			break
@@ -399,7 +399,7 @@ func (s *site) follow(x int) {
 	apart, was := s.apart(), n.shardOf(victim) != 0
 	if apart && !was {
 		n.replicas[victimShard] = s.newReplica(x, victimShard)
-		s.on(x, 0, func(r *Replica, _ Moment, out *Effects) { Isolate(r, victim, n.replicas[victimShard], out) })
+		s.on(x, 0, func(r *Replica, _ Moment, out *Effects) { r.Isolate(victim, n.replicas[victimShard], out) })
 	}
 
 	for i := range s.log.States {
@@ -410,10 +410,10 @@ func (s *site) follow(x int) {
 		var p *Detached
 
 		s.apply(x, new(shardstate.Of(s.log.Table, victimShard)))
-		s.on(x, victimShard, func(r *Replica, _ Moment, out *Effects) { p = Dissolve(r, victim, out) })
+		s.on(x, victimShard, func(r *Replica, _ Moment, out *Effects) { p = r.Dissolve(victim, out) })
 		s.on(x, 0, func(r *Replica, at Moment, out *Effects) {
-			InheritLosses(r, n.replicas[victimShard], out)
-			Rejoin(r, victim, p, at, out)
+			r.InheritLosses(n.replicas[victimShard], out)
+			r.Rejoin(victim, p, at, out)
 		})
 	}
 }
@@ -431,7 +431,7 @@ func (s *site) apply(x int, row *shardstate.ShardState) {
 		return
 	}
 
-	s.on(x, row.ID, func(r *Replica, at Moment, out *Effects) { Restore(r, v, saved, at, out) })
+	s.on(x, row.ID, func(r *Replica, at Moment, out *Effects) { r.Restore(v, saved, at, out) })
 }
 
 // unconcerned reports whether an entry leaves a replica's view as it is. The driver does not get such an entry.

@@ -18,7 +18,7 @@ func (r *Replica) noteResumption(l *Loaded, v *coverage.Verdict) {
 
 // Includes reports whether the owner has loaded its shard with every write up to a position, and has lost no process. A
 // position of another epoch proves nothing, because the shard may have resumed without that epoch's last writes.
-func Includes(r *Replica, at coverage.Position) bool {
+func (r *Replica) Includes(at coverage.Position) bool {
 	for _, p := range r.index.vacant {
 		if p.lost {
 			return false
@@ -27,5 +27,5 @@ func Includes(r *Replica, at coverage.Position) bool {
 
 	own := r.disk.resumed
 
-	return Opened(r) && !r.view.Lossy && at.Known() && own.Epoch == at.Epoch && !own.Behind(at)
+	return r.Opened() && !r.view.Lossy && at.Known() && own.Epoch == at.Epoch && !own.Behind(at)
 }

@@ -85,7 +85,7 @@ func TestReloadReportsMissingAsyncWrites(t *testing.T) {
 		p.request(1, 1)
 		p.ranAtSource(panicked)
 
-		load := TakeWrites(r)[0]
+		load := r.TakeWrites()[0]
 		state := encode(nil, 2)
 		state.Opened = &record.Record{Codec: record.CodecMsgpack}
 		loaded := Loaded{Turn: load.Turn, Processes: []Stored{{Process: donor, Record: state}}}

@@ -33,7 +33,7 @@ type source struct {
 	hello      bool // the session's first frame, HELLO, was sent
 	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
-	deferred   bool // see [DeferProposal]
+	deferred   bool // see [Replica.DeferProposal]
 
 	// Processes that have not been sent, and those that the target has not acknowledged.
 	// Invariant: both are 0 when Commit is proposed.
@@ -90,11 +90,11 @@ func (r *Replica) Refused(s segue.SessionID, out *Effects) {
 // Retreat proposes aborting the session, after a lost stream, a timeout or an operator's
 // request. Raft decides the outcome. With hold, the shard stays here until the hold is lifted.
 func (r *Replica) Retreat(s segue.SessionID, reason string, hold bool, out *Effects) {
-	Abort(r, s, reason, hold, segue.Address{}, out)
+	r.Abort(s, reason, hold, segue.Address{}, out)
 }
 
 // Abort is [Replica.Retreat] with the process that caused it, if any.
-func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segue.Address, out *Effects) {
+func (r *Replica) Abort(s segue.SessionID, reason string, hold bool, culprit segue.Address, out *Effects) {
 	if s != r.session.ID {
 		return
 	}
@@ -141,8 +141,8 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 	r.Retreat(s, streamLost, false, out)
 	r.claim(out)
 
-	if !MayAdopt(r) {
-		StandDown(r, out)
+	if !r.MayAdopt() {
+		r.StandDown(out)
 	}
 
 	r.stopLateForwarding(out)
@@ -195,7 +195,7 @@ func (r *Replica) appliedAsSource(at Moment, out *Effects) {
 
 // aborted takes all processes back after an Abort. See docs/internals/handoff.md.
 func (r *Replica) aborted(at Moment, out *Effects) {
-	probeAbort(r)
+	r.probeAbort()
 
 	if r.role != Aborting {
 		r.become(Aborting) // the log has an Abort that this replica did not propose
@@ -334,7 +334,7 @@ func (r *Replica) forward(p *process, c *call, out *Effects) {
 
 	r.calls++
 	c.number = r.calls
-	c.yield = notYielded // the call may return to the queue after [Proceed]
+	c.yield = notYielded // the call may return to the queue after [Replica.Proceed]
 	p.sent = append(p.sent, c)
 	r.forwarded += c.size()
 	r.send(frame.Frame{Kind: frame.KindForward, Process: p.addr, Call: c.number, Request: c.req}, out)
@@ -446,7 +446,7 @@ func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 	unhashed := r.cfg.Storage != nil && r.mirrored() && (f.Hash == segue.Digest{} || p.flip == segue.Digest{})
 
 	if f.Hash != p.flip && !unhashed {
-		Abort(r, f.Session, fmt.Sprintf("%s: the received record differs from the one that was sent", f.Process), false, f.Process, out)
+		r.Abort(f.Session, fmt.Sprintf("%s: the received record differs from the one that was sent", f.Process), false, f.Process, out)
 
 		return
 	}

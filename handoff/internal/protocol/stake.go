@@ -18,7 +18,7 @@ const (
 )
 
 // StakeIn returns the stake of a replica in the stream of a session.
-func StakeIn(r *Replica, id segue.SessionID) Stake {
+func (r *Replica) StakeIn(id segue.SessionID) Stake {
 	v, s := &r.view, &r.session
 
 	logged := s.ID == id && v.Session.ID == id
@@ -41,7 +41,7 @@ func StakeIn(r *Replica, id segue.SessionID) Stake {
 
 // Interrupted reports why the connection of a session's stream broke, or with nil that the stream has resumed. A takeover can
 // precede [Replica.Unlinked], and must know whether the peer may have crashed.
-func Interrupted(r *Replica, id segue.SessionID, why error) {
+func (r *Replica) Interrupted(id segue.SessionID, why error) {
 	if id == r.session.ID && r.linked {
 		r.silent, r.stalled = silence(why), false
 	}
@@ -49,7 +49,7 @@ func Interrupted(r *Replica, id segue.SessionID, why error) {
 
 // Stalled reports that a broken stream is slow to resume. A target that has every process then commits, as it would if the stream
 // were lost: its source may have restarted.
-func Stalled(r *Replica, id segue.SessionID, out *Effects) {
+func (r *Replica) Stalled(id segue.SessionID, out *Effects) {
 	if id == r.session.ID && r.linked && !r.stalled {
 		r.stalled = true
 		r.claim(out)
@@ -58,7 +58,7 @@ func Stalled(r *Replica, id segue.SessionID, out *Effects) {
 
 // Blamed reports that the peer is at fault for a broken stream. A source proposes to abort its move. The stream must still resume
 // if the target becomes the owner, because only the source can reconnect.
-func Blamed(r *Replica, id segue.SessionID, out *Effects) {
+func (r *Replica) Blamed(id segue.SessionID, out *Effects) {
 	if id == r.session.ID && r.role.source() && !r.session.Pair {
 		r.stalled = true
 		r.Retreat(id, streamLost, false, out)

@@ -8,7 +8,7 @@ import (
 
 // Destination returns the node to which an owned shard should move or, if pair is set, be mirrored. It returns the
 // zero Peer if no session is due.
-func Destination(r *Replica) (to view.Peer, pair bool) {
+func (r *Replica) Destination() (to view.Peer, pair bool) {
 	v := &r.view
 
 	switch {
@@ -114,33 +114,30 @@ func (r *Replica) Version(addr segue.Address) (ver uint64, ok bool) {
 }
 
 // Owns reports whether the local log makes this incarnation the owner.
-func Owns(r *Replica) bool { return r.owner() }
+func (r *Replica) Owns() bool { return r.owner() }
 
 // Mirrored reports whether this node owns the shard and has a mirror.
-func Mirrored(r *Replica) bool { return r.mirrored() }
+func (r *Replica) Mirrored() bool { return r.mirrored() }
 
 // InSync reports whether the owner's mirror is complete and reachable.
-func InSync(r *Replica) bool { return r.mirror.inSync() }
-
-// Pairing reports whether this node is the owner in a pairing that has begun.
-func Pairing(r *Replica) bool { return r.pairing() }
+func (r *Replica) InSync() bool { return r.mirror.inSync() }
 
 // Unlogged reports whether the session is a pairing that the log does not show yet.
-func Unlogged(r *Replica) bool { return r.unlogged() }
+func (r *Replica) Unlogged() bool { return r.unlogged() }
 
 // ReplacementEpoch returns the epoch in which the unlogged pairing began.
-func ReplacementEpoch(r *Replica) segue.Epoch { return r.replacement.epoch }
+func (r *Replica) ReplacementEpoch() segue.Epoch { return r.replacement.epoch }
 
 // Forwards reports whether a former owner still passes requests on.
-func Forwards(r *Replica) bool {
+func (r *Replica) Forwards() bool {
 	return r.role == Forwarding || (r.role == Mirroring && r.linked && !r.closed)
 }
 
 // ForwardedBytes returns the size of the forwarded requests that await an answer.
-func ForwardedBytes(r *Replica) int { return r.forwarded }
+func (r *Replica) ForwardedBytes() int { return r.forwarded }
 
 // BorrowView is [Replica.View] without a copy. The result is read-only and changes with the next event.
-func BorrowView(r *Replica) *view.View { return &r.view }
+func (r *Replica) BorrowView() *view.View { return &r.view }
 
 // Knows reports whether the replica has any record of a process, including a quarantined one
 // that the host keeps with its home shard.

@@ -19,7 +19,7 @@ type storedCopy struct {
 	withheld map[segue.Address][]Write // writes that a target may not issue to a shared store until the commit
 	saving   map[segue.Address]bool    // processes whose stored state is outdated, and that wait to be stored whole
 	unstored map[segue.Address]bool    // processes whose last change this node cannot store
-	resumed  coverage.Position         // see [Includes]
+	resumed  coverage.Position         // see [Replica.Includes]
 	covered  summary                   // of the stored coverage; zero if that must be written
 
 	epoch   segue.Epoch   // fences the writes
@@ -42,10 +42,10 @@ type storedCopy struct {
 }
 
 // Loading reports whether the owner is still reading the shard from its store.
-func Loading(r *Replica) bool { return r.disk.loading != 0 }
+func (r *Replica) Loading() bool { return r.disk.loading != 0 }
 
 // FormerOwner returns the node whose writes were loaded, or this node if that is unknown.
-func FormerOwner(r *Replica) view.Peer { return cmp.Or(r.disk.former, r.cfg.Self) }
+func (r *Replica) FormerOwner() view.Peer { return cmp.Or(r.disk.former, r.cfg.Self) }
 
 // movable reports whether the store has every process, so that a session may begin.
 func (c *storedCopy) movable() bool {
@@ -128,7 +128,7 @@ func (c *storedCopy) peerEchoes() bool { return c.peerStores || c.peerDiffers }
 // MayUseStandby reports whether an owner may copy a shard to a standby while it has its mirror. It may not if its
 // own store is embedded and the mirror's is shared: the standby might use the same store, which can hold only one
 // copy of a shard.
-func MayUseStandby(r *Replica) bool {
+func (r *Replica) MayUseStandby() bool {
 	return !r.cfg.Storage.differs(r.view.Mirror) || r.cfg.Storage.Shared
 }
 
@@ -158,7 +158,7 @@ func (r *Replica) clearCopy(proof disposal.Proof) {
 
 	switch addr := r.disk.apart; {
 	case !r.cfg.Apart:
-		r.write(Write{Op: WriteClear, Keep: r.apartProcesses(), Removes: uint32(Entries(r)), Proof: proof})
+		r.write(Write{Op: WriteClear, Keep: r.apartProcesses(), Removes: uint32(r.Entries()), Proof: proof})
 	case addr != (segue.Address{}):
 		r.write(Write{Op: WriteDelete, Process: addr, Trim: true, Discards: true, Proof: proof})
 	}
@@ -225,7 +225,7 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 		}
 
 		if r.settled { // this node is stopping, so remove the marker of unsynced writes that the source may have left
-			Settle(r)
+			r.Settle()
 		}
 	default:
 		r.disk.complete, r.disk.unsynced = false, false
@@ -251,7 +251,7 @@ func (r *Replica) markAllDirty() {
 // Settle is called when the node stops serving. It removes the stored marker of unsynced writes, so that the next
 // load reports no loss. A target or mirror does so too, since its copy may be the one that is resumed. Any further
 // writes, which a session may still cause, are synchronous.
-func Settle(r *Replica) {
+func (r *Replica) Settle() {
 	r.settled = true
 
 	if (r.owner() || r.role.target() || r.role == Mirroring) && r.persists() && r.disk.complete && !r.cfg.Apart {

@@ -47,7 +47,7 @@ func (r *Replica) Stuck(now int64, least time.Duration) []StuckTurn {
 }
 
 // Blocking returns the running turns for which a cutover waits.
-func Blocking(r *Replica, now int64) []StuckTurn {
+func (r *Replica) Blocking(now int64) []StuckTurn {
 	var list []StuckTurn
 
 	for p := range r.running() {
@@ -101,7 +101,7 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 		p.lost, lost = true, true
 
 		if !r.startReset(p, at, out) {
-			Lose(r, p.addr, out)
+			r.Lose(p.addr, out)
 		}
 	}
 
@@ -163,7 +163,7 @@ func (b Busy) String() string {
 }
 
 // RunningTurns returns the turns that have run for some time.
-func RunningTurns(r *Replica, now int64, least time.Duration) []Busy {
+func (r *Replica) RunningTurns(now int64, least time.Duration) []Busy {
 	var list []Busy
 
 	for p := range r.running() {
@@ -205,4 +205,4 @@ func (p *process) countExpired(now int64) (n int) {
 }
 
 // BlocksCutover reports whether the process cannot be cut over until the turn has ended.
-func BlocksCutover(b Busy) bool { return b.local }
+func (b Busy) BlocksCutover() bool { return b.local }

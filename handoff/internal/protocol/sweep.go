@@ -103,13 +103,13 @@ func (r *Replica) outboxes() *record.Outboxes {
 
 // AwaitsOutboxes reports whether reply tables may still hold IDs of messages between processes. Those expire only
 // when a newer [record.Outboxes] proves that their senders cannot resend them.
-func AwaitsOutboxes(r *Replica) bool {
-	return r.remembersMessages || (r.passive.messages && Passive(r) > 0)
+func (r *Replica) AwaitsOutboxes() bool {
+	return r.remembersMessages || (r.passive.messages && r.Passive() > 0)
 }
 
 // HoldsOutboxes reports whether this node alone runs the processes of a shard, and its store has
 // what they acknowledge. Its host then knows every message that the shard can resend.
-func HoldsOutboxes(r *Replica, at Moment) bool {
+func (r *Replica) HoldsOutboxes(at Moment) bool {
 	if p := r.procs[r.disk.apart]; p != nil && p.work == workLoad {
 		return false
 	}

@@ -126,7 +126,7 @@ func TestRestApart(t *testing.T) {
 	var out Effects
 
 	other := NewReplica(p.source.cfg)
-	Isolate(p.source, donor, other, &out)
+	p.source.Isolate(donor, other, &out)
 
 	if got := other.procs[donor]; got == nil || got.ver != 3 || !got.exists {
 		t.Errorf("in its own shard there is %+v, want version 3", got)
@@ -167,7 +167,7 @@ func TestSweepKeepsLoggedIDs(t *testing.T) {
 		}
 		p.source.Sweep(p.at.Now)
 
-		if !Remembers(p.source, donor, once(0)) {
+		if !p.source.Remembers(donor, once(0)) {
 			t.Errorf("exists %t: the sweep forgot the ID of a pending message", exists)
 		}
 	}

@@ -17,7 +17,7 @@ type target struct {
 	lossRecorded bool            // the copy is behind, and the log has a loss since its owner was fenced
 	came         Tally           // counts the processes that were cut over
 
-	verifying bool // the echo waits for [Verified]
+	verifying bool // the echo waits for [Replica.Verified]
 
 	// Data that has arrived ahead of the cutover of its processes.
 	blocks map[uint32]checkedBlock
@@ -354,7 +354,7 @@ func (r *Replica) mayCommit() bool {
 }
 
 // Claims reports whether the Commit that this node has proposed as the target of a session is still undecided.
-func Claims(r *Replica, id segue.SessionID) bool { return r.session.ID == id && r.mayCommit() }
+func (r *Replica) Claims(id segue.SessionID) bool { return r.session.ID == id && r.mayCommit() }
 
 // claim proposes Commit for a source that has sent every process and then failed.
 func (r *Replica) claim(out *Effects) {

@@ -83,7 +83,7 @@ func (p *process) refuseLate(at Moment, out *Effects) {
 }
 
 // FlipAt is [Replica.Flip] for a process whose requests may have expired while they waited for a processor.
-func FlipAt(r *Replica, addr segue.Address, at Moment, out *Effects) {
+func (r *Replica) FlipAt(addr segue.Address, at Moment, out *Effects) {
 	if p := r.procs[addr]; p != nil && p.turn == 0 {
 		p.refuseLate(at, out)
 	}

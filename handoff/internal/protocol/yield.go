@@ -23,11 +23,11 @@ const wantNothing = math.MaxUint32
 func (c *call) awaited() bool { return len(c.waiters) > 0 && c.req.Want != wantNothing }
 
 // Yield takes back a turn that the host has not begun, in place of [Replica.Ran]. Its call returns to the front of the
-// queue until [Proceed], so the process can move or be saved meanwhile. Yield reports whether a caller waits for the
+// queue until [Replica.Proceed], so the process can move or be saved meanwhile. Yield reports whether a caller waits for the
 // process. If none does, the first that arrives causes another [EffectRun].
 //
 // A turn that did not come from the queue, such as [SaveTimer] or [RollbackTimer], must not yield.
-func Yield(r *Replica, addr segue.Address, turn uint64, at Moment, out *Effects) (awaited bool) {
+func (r *Replica) Yield(addr segue.Address, turn uint64, at Moment, out *Effects) (awaited bool) {
 	p := r.end(addr, turn, workTurn)
 	if p == nil {
 		return false
@@ -49,8 +49,8 @@ func Yield(r *Replica, addr segue.Address, turn uint64, at Moment, out *Effects)
 	return awaited
 }
 
-// Proceed ends the wait that [Yield] began, and starts the next turn if the process may run here.
-func Proceed(r *Replica, addr segue.Address, at Moment, out *Effects) {
+// Proceed ends the wait that [Replica.Yield] began, and starts the next turn if the process may run here.
+func (r *Replica) Proceed(addr segue.Address, at Moment, out *Effects) {
 	p := r.procs[addr]
 	if p == nil || len(p.queue) == 0 {
 		return

@@ -234,7 +234,7 @@ func (sc *Scanner) keysOf(s shardKeys, kind, prefix string) (keys []string, serv
 	sc.Lifecycle.Driver().Inspect(s.Shard, func(r *handoff.Replica) {
 		role := r.Role()
 		serves = (role == handoff.Owner || role == handoff.Opening || role == handoff.Flipping) &&
-			sc.Lifecycle.Moment().Lease && !handoff.Loading(r)
+			sc.Lifecycle.Moment().Lease && !r.Loading()
 		if serves {
 			r.Each(func(a segue.Address, _ handoff.Mode, _ uint64) { add(a) })
 			r.EachApart(add)

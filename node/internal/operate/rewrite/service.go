@@ -84,7 +84,7 @@ type ownerPeriod struct {
 func (s *Service) ownerPeriodOf(shard segue.ShardID) (t ownerPeriod, owned bool) {
 	s.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 		v := r.View()
-		t, owned = ownerPeriod{v.Epoch, v.LastSession}, r.Role() == handoff.Owner && !handoff.Loading(r)
+		t, owned = ownerPeriod{v.Epoch, v.LastSession}, r.Role() == handoff.Owner && !r.Loading()
 	})
 
 	return t, owned

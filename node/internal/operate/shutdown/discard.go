@@ -40,7 +40,7 @@ func (dr *Drainer) volatileProcesses() (count uint64) {
 		}
 
 		d.Inspect(shard, func(r *handoff.Replica) {
-			for kind, n := range handoff.CountKinds(r) {
+			for kind, n := range r.CountKinds() {
 				if dr.Writer.Policy.Of(kind) == handoff.Volatile {
 					count += uint64(n)
 				}

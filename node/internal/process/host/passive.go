@@ -189,7 +189,7 @@ func (h *Host) wake(e *handoff.Effect) {
 // mirrorsPassive reports whether a passive process is of a kind that asks for a mirror.
 func (h *Host) mirrorsPassive(r *handoff.Replica) bool {
 	for name, k := range h.kinds {
-		if k.Mirrors > 0 && handoff.HasPassive(r, name) {
+		if k.Mirrors > 0 && r.HasPassive(name) {
 			return true
 		}
 	}

@@ -18,7 +18,7 @@ type Total struct {
 
 // A shardSize is the latest estimate of a shard.
 type shardSize struct {
-	replica, versions uint64 // see [handoff.Footprint]
+	replica, versions uint64 // see [handoff.Replica.Footprint]
 	states            uint64
 	complete          bool // every process was measured
 }
@@ -36,7 +36,7 @@ func (t *Total) Measure(ctx context.Context) (bytes uint64) {
 		shard, last := segue.ShardID(i), &t.shards[i]
 		now := *last
 
-		t.Host.Driver().Inspect(shard, func(r *handoff.Replica) { now.replica, now.versions = handoff.Footprint(r) })
+		t.Host.Driver().Inspect(shard, func(r *handoff.Replica) { now.replica, now.versions = r.Footprint() })
 
 		if rest() && (now != *last || (!last.complete && last.replica > 0)) {
 			now.states, now.complete = t.weighShard(ctx, shard, rest)

@@ -78,7 +78,7 @@ func (pf *Checker) ServeCount(ctx context.Context, _ *CountRequest) (*CountRespo
 
 		pf.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 			if r.View().Owner == pf.Lifecycle.Driver().Self() {
-				kinds = handoff.CountKinds(r)
+				kinds = r.CountKinds()
 			}
 		})
 

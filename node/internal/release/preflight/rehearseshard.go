@@ -148,7 +148,7 @@ func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Ad
 	order := func(a, b segue.Address) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key)) }
 
 	pf.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
-		owner, loading = r.Role() == handoff.Owner, handoff.Loading(r)
+		owner, loading = r.Role() == handoff.Owner, r.Loading()
 		r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) {
 			if order(addr, last) > 0 {
 				list = append(list, addr)

@@ -68,7 +68,7 @@ func (w *Writer) idleTimes(shard segue.ShardID) (times map[segue.Address]time.Du
 			return
 		}
 
-		times, epoch = maps.Collect(handoff.PackedIdleTimes(r, w.Lifecycle.Clock())), r.View().Epoch
+		times, epoch = maps.Collect(r.PackedIdleTimes(w.Lifecycle.Clock())), r.View().Epoch
 
 		for _, p := range w.Host.Entries(shard) {
 			// r.Runs excludes quarantined processes. Their owner can change while the shard's does not, so a load

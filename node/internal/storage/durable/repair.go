@@ -244,7 +244,7 @@ func (w *Writer) putMarks(shard segue.ShardID, ops []store.Op, unsynced bool) {
 // whileLoading calls f under the shard's lock, unless the load is obsolete.
 func (w *Writer) whileLoading(load *handoff.Write, f func(r *handoff.Replica)) {
 	w.Lifecycle.Driver().Inspect(load.Shard, func(r *handoff.Replica) {
-		if handoff.Loading(r) && r.View().Epoch == load.Epoch {
+		if r.Loading() && r.View().Epoch == load.Epoch {
 			f(r)
 		}
 	})

@@ -313,7 +313,7 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 			r.EachApart(func(addr segue.Address) { due[addr] = 0 })
 		}
 
-		handoff.EachPassive(r, func(addr segue.Address, ver uint64) { due[addr] = ver })
+		r.EachPassive(func(addr segue.Address, ver uint64) { due[addr] = ver })
 	})
 
 	if holed {

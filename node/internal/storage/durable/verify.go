@@ -101,7 +101,7 @@ func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
 	}
 
 	d.Inspect(shard, func(r *handoff.Replica) {
-		if (r.View().Owner != d.Self() && r.Role() != handoff.Mirroring) || handoff.Loading(r) {
+		if (r.View().Owner != d.Self() && r.Role() != handoff.Mirroring) || r.Loading() {
 			return
 		}
 

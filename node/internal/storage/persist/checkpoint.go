@@ -141,7 +141,7 @@ func (c *Checkpointer) encode(ctx context.Context, home segue.ShardID) (held []c
 	at.Outage += int64(unleased)
 
 	c.Driver.Cut(home, func(id segue.ShardID, r *handoff.Replica) {
-		s := checkpoint.Shard{ID: id, Coverage: new(handoff.KeptCoverage(r))}
+		s := checkpoint.Shard{ID: id, Coverage: new(r.KeptCoverage())}
 
 		busy := r.Working()
 		if len(busy) > 0 {

@@ -33,7 +33,7 @@ func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Pr
 	}
 
 	if list := s.encode(r); len(list) > 0 {
-		stated := handoff.KeptCoverage(r)
+		stated := r.KeptCoverage()
 		shard := backupfile.RetainedShard{Shard: s.homeOf(list[0].Address), Since: e.Copy.Since, Position: stated.HomePosition()}
 
 		s.mu.Lock()
@@ -118,7 +118,7 @@ func (s *Service) held(d *handoff.Driver) (list []memoryShard) {
 		}}
 
 		d.Inspect(id, func(r *handoff.Replica) {
-			stated := handoff.KeptCoverage(r)
+			stated := r.KeptCoverage()
 
 			shard.RetainedShard = backupfile.RetainedShard{Shard: id, Since: stated.Index, Position: stated.HomePosition()}
 			if addr := r.View().Process; addr != (segue.Address{}) {

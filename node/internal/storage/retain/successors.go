@@ -164,10 +164,10 @@ func (s *Service) holds(c Claim) (ok bool) {
 	}
 
 	s.Lifecycle.Driver().Inspect(c.Shard, func(r *handoff.Replica) {
-		ok = handoff.Opened(r) && (c.Lost != 0 || r.Admitted()) && r.View().Epoch == c.Epoch && r.View().Accepted == c.Accepted
+		ok = r.Opened() && (c.Lost != 0 || r.Admitted()) && r.View().Epoch == c.Epoch && r.View().Accepted == c.Accepted
 
 		if at := (coverage.Position{Epoch: c.WriteEpoch, Writes: c.Writes}); at.Known() {
-			ok = ok && handoff.Includes(r, at)
+			ok = ok && r.Includes(at)
 		}
 	})
 
