@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A node takes calls an instant before its driver runs. An announcement from that instant must not block the shard.
@@ -24,7 +25,7 @@ func TestAnnouncementBeforeRun(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		d.Applied(0, View{Index: 2, Owner: pairTarget, Epoch: 1})
+		d.Applied(0, view.View{Index: 2, Owner: pairTarget, Epoch: 1})
 		d.Request(0, donor, &Request{N: 1}, 1)
 
 		go d.Run(t.Context())

@@ -58,9 +58,6 @@ func (d *Driver) Remembered(shard segue.ShardID, addr segue.Address, ids []Clien
 	return known
 }
 
-// Remembers reports whether a reply table knows a request ID, even if the reply itself has been evicted.
-func Remembers(t *Table, id ClientID) bool { return (*record.ReplyCache)(t).Remembers(id) }
-
 // AdoptIDs adds the request IDs of a restored record to a process. Call it during a turn of the process.
 func (d *Driver) AdoptIDs(shard segue.ShardID, addr segue.Address, t Table) {
 	d.at(shard, addr, func(r *Replica, _ Moment, _ *Effects) { r.AdoptIDs(addr, t) })
@@ -68,9 +65,6 @@ func (d *Driver) AdoptIDs(shard segue.ShardID, addr segue.Address, t Table) {
 
 // ExtShelf is the entry of [Record].Ext that keeps the process's state from another major version, for an undo.
 const ExtShelf = record.ExtShelf
-
-// RequestIDsOf is like [Driver.RequestIDs] for the reply table of a record.
-func RequestIDsOf(t Table, now int64) []Entry { return (*record.ReplyCache)(&t).RequestIDs(now) }
 
 // ForgetReplies drops the content of cached replies, and keeps their request IDs.
 func ForgetReplies(entries []Entry) {

@@ -7,6 +7,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // Contents is what the host encodes for one process in a block, such as its state and timers. See
@@ -23,7 +24,7 @@ type Arrival = protocol.Arrival
 // Like [Host.Do], they must not block, or call the [Driver] before they return.
 type Packer interface {
 	// Pack encodes processes for the target of the session in v, and then calls [Driver.Packed].
-	Pack(p *Packing, v *View)
+	Pack(p *Packing, v *view.View)
 	// Check calls [Arrival.Check] and then [Driver.Checked]. Blocks may be checked in parallel.
 	Check(a *Arrival)
 	// Unpack creates a process from contents that Check has accepted. It must not retain the bytes.

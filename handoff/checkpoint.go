@@ -6,13 +6,14 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // Saved is a checkpointed shard. See [protocol.Saved].
 type Saved = protocol.Saved
 
 // Resumed is like [Driver.Restored] for a checkpoint without coverage.
-func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
+func (d *Driver) Resumed(shard segue.ShardID, v view.View, kept []Kept) {
 	d.Restored(shard, v, &Saved{Processes: kept})
 }
 

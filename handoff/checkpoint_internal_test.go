@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // One log entry can both end a process's quarantine and return it to the node that kept it.
@@ -27,10 +28,10 @@ func TestKeptProcessesComeHome(t *testing.T) {
 	}
 
 	host.driver = d
-	d.Applied(apart, View{Index: 5, Owner: former, Process: donor})
-	d.Applied(home, View{Index: 5, Owner: former})
-	d.Resumed(home, View{Index: 8, Owner: self, Epoch: 8}, nil)
-	d.Resumed(apart, View{Index: 9, Owner: self, Epoch: 9}, []Kept{{Process: donor, Record: host.seal(donor, 4, []byte("kept"), nil)}})
+	d.Applied(apart, view.View{Index: 5, Owner: former, Process: donor})
+	d.Applied(home, view.View{Index: 5, Owner: former})
+	d.Resumed(home, view.View{Index: 8, Owner: self, Epoch: 8}, nil)
+	d.Resumed(apart, view.View{Index: 9, Owner: self, Epoch: 9}, []Kept{{Process: donor, Record: host.seal(donor, 4, []byte("kept"), nil)}})
 
 	d.Inspect(home, func(r *Replica) {
 		if ver, _ := r.Version(donor); ver != 4 || r.Count() != 1 {

@@ -30,20 +30,20 @@ type Config struct {
 
 	// Limits returns the limits of a kind. Default: the defaults of the type [Limits].
 	Limits func(kind string) *Limits
-	// StartEmpty reports whether lost processes of a kind may restart empty. See [ReplicaConfig].
+	// StartEmpty reports whether lost processes of a kind may restart empty. See [protocol.ReplicaConfig].
 	StartEmpty func(kind string) bool
-	// Retell converts a reply, which may be cached, to the caller's codec and version. See [ReplicaConfig].
+	// Retell converts a reply, which may be cached, to the caller's codec and version. See [protocol.ReplicaConfig].
 	Retell func(kind string, codec Codec, want uint32, reply *Body)
-	// Changed is called when a process that this node owns has a new state. See [ReplicaConfig].
+	// Changed is called when a process that this node owns has a new state. See [protocol.ReplicaConfig].
 	Changed func(process segue.Address, version uint64)
-	// Delegated is called when a process now runs on a session's target. See [ReplicaConfig].
+	// Delegated is called when a process now runs on a session's target. See [protocol.ReplicaConfig].
 	Delegated func(process segue.Address)
-	// Surrender is called before a shard is dropped without a handoff. See [ReplicaConfig].
+	// Surrender is called before a shard is dropped without a handoff. See [protocol.ReplicaConfig].
 	Surrender func(r *Replica, e disposal.Evidence) disposal.Proof
-	// IdleTime returns how long a process has been unused. See [ReplicaConfig].
+	// IdleTime returns how long a process has been unused. See [protocol.ReplicaConfig].
 	IdleTime func(process segue.Address) time.Duration
 	// Outboxes tells which messages can still be resent, so that the IDs of the others can expire. See
-	// [ReplicaConfig].
+	// [protocol.ReplicaConfig].
 	Outboxes func() *Outboxes
 	// Announce records that a shard which this node last reported as empty is getting a process, so that a crash
 	// of this node counts as a loss. It returns nil once Raft has recorded that. Optional.

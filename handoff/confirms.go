@@ -54,7 +54,7 @@ type overdue struct {
 }
 
 // expectConfirm notes that the mirror at the other end has to confirm the next frame. It has [Config].Confirm for that, and as
-// much again for each [MaxRecord] bytes of size.
+// much again for each [wire.MaxRecord] bytes of size.
 func (s *stream) expectConfirm(shard segue.ShardID, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

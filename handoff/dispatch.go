@@ -6,6 +6,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // dispatchAll executes a replica's effects in order, batching consecutive effects of one kind. The caller holds
@@ -56,7 +57,7 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 
 // sessionView returns the log's view of the replica's shard, with the replica's session added if it is unlogged.
 // The host needs the session to know for which target it encodes.
-func sessionView(r *Replica) *View {
+func sessionView(r *Replica) *view.View {
 	v := r.BorrowView()
 	if r.Unlogged() {
 		v = new(*v)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A Host runs the processes.
@@ -29,7 +30,7 @@ type Host interface {
 	//
 	// Each process has at most one run, freeze, piece or activation in progress. An operation for a process that
 	// has since been dropped may still be running; its outcome is ignored.
-	Do(list []Effect, v *View)
+	Do(list []Effect, v *view.View)
 	// Load reports the node's turn load, which paces sessions.
 	Load() Load
 	// Manifest describes to a peer what this node can host.
@@ -51,7 +52,7 @@ type ShardEpoch struct {
 // ShardTally counts what a session moved for one shard.
 type ShardTally struct {
 	Shard segue.ShardID
-	Tally Tally
+	Tally protocol.Tally
 }
 
 // A Loss describes the processes that a dead owner had and its successor does not.
@@ -199,7 +200,7 @@ func (d *Driver) newReplica(shard segue.ShardID) *Replica {
 		unpack = d.cfg.Packer.Unpack
 	}
 
-	r := NewReplica(ReplicaConfig{
+	r := protocol.NewReplica(protocol.ReplicaConfig{
 		Shard: shard, Self: d.cfg.Self, Limits: d.cfg.Limits, StartEmpty: d.cfg.StartEmpty,
 		Retell: d.cfg.Retell, Changed: d.cfg.Changed, Turned: d.cfg.Trace.Turned, Apart: uint32(shard) >= d.cfg.Shards,
 		Announces: d.cfg.Announce != nil && uint32(shard) < d.cfg.Shards, Free: FreeRecord, Evicted: d.cfg.Trace.Evicted,
@@ -351,10 +352,10 @@ func (d *Driver) carryOut(s *slot, out *Effects) {
 
 // Applied reports the local log's view of a shard after an entry. Calls for one shard must be
 // in log order.
-func (d *Driver) Applied(shard segue.ShardID, v View) { d.Restored(shard, v, nil) }
+func (d *Driver) Applied(shard segue.ShardID, v view.View) { d.Restored(shard, v, nil) }
 
 // Restored is [Driver.Applied] for an entry that gives this node back a shard that its earlier incarnation saved.
-func (d *Driver) Restored(shard segue.ShardID, v View, saved *Saved) {
+func (d *Driver) Restored(shard segue.ShardID, v view.View, saved *Saved) {
 	if uint32(shard) < d.cfg.Shards {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) {
 			if l := d.slots[shard].links[r.View().MirrorSession]; l != nil && v.MirrorSession != r.View().MirrorSession {
@@ -459,14 +460,6 @@ func (d *Driver) Forwards(shard segue.ShardID) bool {
 
 // Self returns the driver's incarnation.
 func (d *Driver) Self() Peer { return d.cfg.Self }
-
-// Sessions returns the number of sessions that this node has open as source.
-func (d *Driver) Sessions() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	return len(d.sessions)
-}
 
 func (d *Driver) nudge() {
 	select {

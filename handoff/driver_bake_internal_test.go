@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -114,7 +115,7 @@ func TestUndoInTheBakeMovesNoState(t *testing.T) {
 		clients := append(stop(), k)
 		c.verify(clients, all[:80])
 
-		var back Tally
+		var back protocol.Tally
 		for _, tally := range c.tallies {
 			back.Processes += tally.Processes
 			back.Bytes += tally.Bytes

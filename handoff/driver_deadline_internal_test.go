@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
 // silent is a connection whose peer keeps reading, but stops sending at a given frame.
@@ -260,7 +261,7 @@ func TestRunEndsDuringASession(t *testing.T) {
 
 		c.nodes[nodeB].stall = make(chan struct{})
 		c.assign(nodeB)
-		c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, Delegated) > 0 })
+		c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, protocol.Delegated) > 0 })
 
 		began := time.Now()
 		c.nodes[nodeA].kill()

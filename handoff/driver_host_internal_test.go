@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // testHost runs processes whose state is the list of the requests that they
@@ -21,7 +23,7 @@ type testHost struct {
 	procs   map[segue.Address][]byte
 	tickets Ticket
 	waiting map[Ticket]chan Effect
-	arrived map[segue.ShardID]Tally // tallies of the processes activated here
+	arrived map[segue.ShardID]protocol.Tally // tallies of the processes activated here
 	refuse  map[segue.Address]string
 	stall   chan struct{} // if set, blocks activations
 	turns   chan struct{} // if set, blocks turns with a named message
@@ -30,13 +32,13 @@ type testHost struct {
 
 func newTestHost() *testHost {
 	return &testHost{
-		procs: map[segue.Address][]byte{}, waiting: map[Ticket]chan Effect{}, arrived: map[segue.ShardID]Tally{},
+		procs: map[segue.Address][]byte{}, waiting: map[Ticket]chan Effect{}, arrived: map[segue.ShardID]protocol.Tally{},
 		refuse: map[segue.Address]string{},
 	}
 }
 
 // Do implements [Host].
-func (h *testHost) Do(list []Effect, _ *View) {
+func (h *testHost) Do(list []Effect, _ *view.View) {
 	for i := range list {
 		h.do(&list[i])
 	}

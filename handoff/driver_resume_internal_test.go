@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -208,7 +209,7 @@ func TestStreamIsNotResumed(t *testing.T) {
 				c.populate(k, addresses(20))
 				c.nodes[nodeB].stall = make(chan struct{})
 				c.assign(nodeB)
-				c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, Delegated) > 0 })
+				c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, protocol.Delegated) > 0 })
 				tt.after(c)
 				first.Close()
 

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -88,7 +89,7 @@ func TestAbortTakesEverythingBack(t *testing.T) {
 		b.stall = stall
 
 		c.assign(nodeB)
-		c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, Delegated) > 0 })
+		c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, protocol.Delegated) > 0 })
 
 		answers := make(chan error, 1)
 
@@ -174,7 +175,7 @@ func TestSourceDies(t *testing.T) {
 		b.stall = make(chan struct{})
 
 		c.assign(nodeB)
-		c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, Delegated) > 0 })
+		c.await("flips begin", 5*time.Second, func() bool { return inMode(c, nodeA, protocol.Delegated) > 0 })
 		c.nodes[nodeA].kill()
 
 		b.mu.Lock()

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/shardstate"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
@@ -24,11 +26,11 @@ type testCluster struct {
 
 	mu        sync.Mutex // guards the fields below, and the order of the log
 	table     *ownership.Table
-	tallies   map[segue.ShardID]Tally // of the Commits
-	reasons   []string                // of the Aborts
-	mute      ownership.Type          // if set, proposals of this type are never decided
-	hidesOpen bool                    // the proposer of Open does not learn its outcome
-	bake      bool                    // sessions leave a mirror behind
+	tallies   map[segue.ShardID]protocol.Tally // of the Commits
+	reasons   []string                         // of the Aborts
+	mute      ownership.Type                   // if set, proposals of this type are never decided
+	hidesOpen bool                             // the proposer of Open does not learn its outcome
+	bake      bool                             // sessions leave a mirror behind
 }
 
 // testNode is one node of a cluster.
@@ -75,7 +77,7 @@ func inMemory() network {
 func newTestCluster(t *testing.T, on network, configure func(x int, c *Config)) *testCluster {
 	t.Helper()
 
-	c := &testCluster{t: t, table: ownership.New(), tallies: map[segue.ShardID]Tally{}}
+	c := &testCluster{t: t, table: ownership.New(), tallies: map[segue.ShardID]protocol.Tally{}}
 	c.table.Apply(1, ownership.Genesis{Cluster: "c", ID: ownership.ClusterID{1}, Generation: 1, Shards: testShards, Hash: 1, Expect: 2})
 
 	for x := range 2 {
@@ -149,7 +151,7 @@ func (n *testNode) start() {
 	})
 }
 
-func (n *testNode) view(shard segue.ShardID) View {
+func (n *testNode) view(shard segue.ShardID) view.View {
 	s := shardstate.Of(n.c.table, shard)
 	s.Bake = n.c.bake && !shardstate.Isolated(&s)
 
@@ -216,7 +218,7 @@ func (c *testCluster) propose(cmd ownership.Command) (ownership.Result, error) {
 	case ownership.Commit:
 		for i, s := range cmd.Shards {
 			if res.Verdicts[i].Refusal == ownership.Done {
-				c.tallies[s.Shard] = Tally{Processes: s.Processes, Bytes: s.Bytes, Digest: s.Digest}
+				c.tallies[s.Shard] = protocol.Tally{Processes: s.Processes, Bytes: s.Bytes, Digest: s.Digest}
 			}
 		}
 	case ownership.Abort:

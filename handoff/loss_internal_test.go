@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // slowArbiter delays the recording of a loss until it is released, and signals each attempt to open a session.
@@ -38,7 +39,7 @@ func (a *slowArbiter) Open(ctx context.Context, _ Session, _ []ShardEpoch) ([]bo
 // idleHost does nothing.
 type idleHost struct{ Host }
 
-func (idleHost) Do([]Effect, *View) {}
+func (idleHost) Do([]Effect, *view.View) {}
 
 // A shard does not move before its losses are recorded. In a new epoch the report would be refused, hiding the loss.
 func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
@@ -62,7 +63,7 @@ func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
 	go func() { done <- d.Run(ctx) }()
 
 	s := Session{ID: 5, From: pairSource, To: pairTarget, Index: 2}
-	d.Applied(0, View{Index: 2, Owner: pairSource, Epoch: 1, Session: s, LastSession: 5})
+	d.Applied(0, view.View{Index: 2, Owner: pairSource, Epoch: 1, Session: s, LastSession: 5})
 
 	for _, f := range []Frame{
 		{Kind: FrameHello, Session: 5, Index: 2},
@@ -71,7 +72,7 @@ func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
 		d.with(0, func(r *Replica, at Moment, out *Effects) { r.Frame(&f, at, out) })
 	}
 
-	d.Applied(0, View{
+	d.Applied(0, view.View{
 		Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5, Recovered: true, Known: 1, Assigned: Peer{Node: segue.NodeID{3}, Inc: 3},
 	})
 

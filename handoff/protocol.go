@@ -11,9 +11,6 @@ import (
 // Busy is a running turn. See [protocol.Busy].
 type Busy = protocol.Busy
 
-// An EffectKind is a type of action that a [Replica] requests.
-type EffectKind = protocol.EffectKind
-
 // The kinds of effects. Those that start work on the host carry an ID in [Effect].Turn, which the host returns
 // with the outcome. Each is specified at [protocol.EffectKind].
 const (
@@ -49,9 +46,6 @@ type Ticket = protocol.Ticket
 
 // An Effect is one action that a replica requests. See [protocol.Effect].
 type Effect = protocol.Effect
-
-// A Tally counts the processes and bytes that a session has cut over. See [protocol.Tally].
-type Tally = protocol.Tally
 
 // Effects collects the actions that a replica requests.
 type Effects = protocol.Effects
@@ -134,15 +128,9 @@ const ExtDeadLetters = record.ExtDeadLetters
 // ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. See [record.ExtPoisoned].
 const ExtPoisoned = record.ExtPoisoned
 
-// ReplicaConfig configures a [Replica]. See [protocol.ReplicaConfig].
-type ReplicaConfig = protocol.ReplicaConfig
-
 // A Replica is the pure state machine of one node's role in one shard, with the modes of all
 // its processes. See [protocol.Replica].
 type Replica = protocol.Replica
-
-// NewReplica returns an idle replica.
-func NewReplica(cfg ReplicaConfig) *Replica { return protocol.NewReplica(cfg) }
 
 // A StuckTurn is a long-running turn that keeps a process from leaving its owner. See [protocol.StuckTurn].
 type StuckTurn = protocol.StuckTurn
@@ -177,13 +165,11 @@ type Peer = view.Peer
 // and numbers its requests to each process consecutively from 1.
 type ClientID = record.ClientID
 
-// The first byte of a [ClientID]. The values are part of the wire format.
+// The first bytes of the [ClientID] that a host makes. The values are part of the wire format.
 const (
-	ClientLane    = record.ClientLane    // a node's client session
-	ClientOnce    = record.ClientOnce    // a request ID: a client with one request
-	ClientTimer   = record.ClientTimer   // a timer of the process itself
-	ClientProcess = record.ClientProcess // another process
-	ClientCopy    = record.ClientCopy    // a local reader of the state; never sent to another node
+	ClientLane = record.ClientLane // a node's client session
+	ClientOnce = record.ClientOnce // a request ID: a client with one request
+	ClientCopy = record.ClientCopy // a local reader of the state; never sent to another node
 )
 
 // A Codec says how the bytes of a body or a state are encoded.
@@ -217,13 +203,10 @@ type Sealed = record.Sealed
 // A Mode is a node's role for one process.
 type Mode = protocol.Mode
 
-// The modes.
+// The modes in which a host runs turns.
 const (
-	None      = protocol.None      // no copy
-	Local     = protocol.Local     // executes as owner
-	Delegated = protocol.Delegated // source: stores every result, does not execute
-	Exec      = protocol.Exec      // target: executes for the source
-	Mirror    = protocol.Mirror    // stores the owner's writes
+	Local = protocol.Local // executes as owner
+	Exec  = protocol.Exec  // target: executes for the source
 )
 
 // A Role is a node's role for one shard.
@@ -246,12 +229,6 @@ const (
 
 // A Moment is the state of a node's clock and lease at an event. See [protocol.Moment].
 type Moment = protocol.Moment
-
-// A View is a shard's state in the node's applied log. See [view.View].
-type View = view.View
-
-// A Token is the epoch and session of a turn's fencing token, without the generation. See [view.Token].
-type Token = view.Token
 
 // A Session is one run of the handoff protocol for a shard. See [view.Session].
 type Session = view.Session

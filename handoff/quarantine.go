@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // MaxQuarantined limits the quarantined processes of a cluster. Each is treated as a shard of its own, with a
@@ -90,7 +91,7 @@ func each[T any](
 
 // appliedQuarantined applies the local log's view of a process that is quarantined or has rejoined its shard. If
 // an earlier incarnation checkpointed the process, it is in saved.
-func (d *Driver) appliedQuarantined(s *slot, v View, saved *Saved) {
+func (d *Driver) appliedQuarantined(s *slot, v view.View, saved *Saved) {
 	if s.process != (segue.Address{}) && s.process != v.Process {
 		d.rejoin(s, v, saved)
 	}
@@ -121,7 +122,7 @@ func (d *Driver) appliedQuarantined(s *slot, v View, saved *Saved) {
 }
 
 // rejoin returns a quarantined process to its shard. The same log entry may restore it from a checkpoint.
-func (d *Driver) rejoin(s *slot, v View, saved *Saved) {
+func (d *Driver) rejoin(s *slot, v view.View, saved *Saved) {
 	defer s.lock().Unlock()
 
 	home, addr := s.home.Load(), s.process

@@ -117,9 +117,6 @@ func splitValue(b []byte, i int) (int, error) {
 // AppendMapHead appends the header of a map with n entries. The caller must append the encoded keys and values.
 func AppendMapHead(dst []byte, n int) []byte { return appendMapHead(dst, n) }
 
-// AppendListHead is [AppendMapHead] for a list of n elements.
-func AppendListHead(dst []byte, n int) []byte { return appendArrayHead(dst, n) }
-
 // AppendKey appends the name of a field as it is encoded.
 func AppendKey(dst []byte, name string) []byte { return appendString(dst, name) }
 

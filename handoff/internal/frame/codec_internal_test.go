@@ -324,7 +324,7 @@ func TestLargestRecordFitsAFlip(t *testing.T) {
 }
 
 func TestRequestIDsAreGolden(t *testing.T) {
-	var cache record.ReplyCache
+	var cache record.Table
 
 	limits := record.Limits{Once: 1}.WithDefaults()
 	for i, reply := range []record.Reply{{}, {Body: record.Body{Bytes: []byte{1}}}, {Code: segue.ErrHandler.Code()}, {}} {

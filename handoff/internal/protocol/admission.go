@@ -30,7 +30,7 @@ func (r *Replica) Opened() bool {
 		}
 	}
 
-	return r.owner() && r.role != Idle && !r.admission.shut && r.accounted() && !r.losses.unlisted && len(r.losses.unrecorded) == 0
+	return r.Owns() && r.role != Idle && !r.admission.shut && r.accounted() && !r.losses.unlisted && len(r.losses.unrecorded) == 0
 }
 
 // stated returns the coverage of the copy in memory.

@@ -33,7 +33,7 @@ func (r *Replica) Report() int {
 // announcement unless one is pending, and queues c for [ResumeAnnounced]. The queue has the limits of one mailbox, and c
 // is refused if it is full.
 func (r *Replica) announced(c *call, out *Effects) bool {
-	if !r.cfg.Announces || r.inUse || !r.owner() {
+	if !r.cfg.Announces || r.inUse || !r.Owns() {
 		return true
 	}
 

@@ -62,7 +62,7 @@ func (r *Replica) AdoptIDs(addr segue.Address, t record.Table) {
 }
 
 func (r *Replica) adoptIDs(p *process, t record.Table) {
-	if l := (*record.ReplyCache)(&t).Log(); l != nil && p.table.Log() == nil { // if p already has a log of evicted IDs, that one is newer
+	if l := t.Log(); l != nil && p.table.Log() == nil { // if p already has a log of evicted IDs, that one is newer
 		p.table.SetLog(l, p.ver)
 	}
 

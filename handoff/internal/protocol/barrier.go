@@ -66,9 +66,6 @@ func (b *Barrier) Issue(writes []Write, bound time.Duration, at Moment) {
 	}
 }
 
-// Pending reports whether outputs of a process wait for the store.
-func (b *Barrier) Pending(process segue.Address) bool { return max(b.floor, b.last[process]) > b.done }
-
 // Hold removes the effects that have to wait from out, and reports whether there were any.
 // Owned says whether the replica owned the shard before the event.
 func (b *Barrier) Hold(owned bool, at Moment, out *Effects) bool {

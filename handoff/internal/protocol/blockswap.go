@@ -13,7 +13,7 @@ import (
 // of a state, the hash of the last record sent to the mirror.
 
 // swaps reports whether the session is a swap: a handoff to the shard's mirror.
-func (r *Replica) swaps() bool { return r.mirrored() && !r.session.Pair }
+func (r *Replica) swaps() bool { return r.Mirrored() && !r.session.Pair }
 
 // checkCopies accepts the members of which this mirror has a copy that is ready to run.
 func (r *Replica) checkCopies(a *Arrival) {

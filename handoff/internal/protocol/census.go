@@ -88,7 +88,7 @@ func (r *Replica) declines(out *Effects) bool {
 // audit repeats the admission of an owner's shard if a process has vanished from it. Call it before concluding from a
 // missing entry that a process does not exist.
 func (r *Replica) audit(out *Effects) {
-	if !r.owner() || r.admission.shut || r.accounted() {
+	if !r.Owns() || r.admission.shut || r.accounted() {
 		return
 	}
 

@@ -117,7 +117,7 @@ func (r *Replica) reportUnstored(p *process, f *frame.Frame, out *Effects) {
 // comparedAtCopy handles COMPARED, at the owner.
 func (r *Replica) comparedAtCopy(f *frame.Frame, out *Effects) {
 	switch {
-	case r.mirrored() && f.Session == r.mirror.link:
+	case r.Mirrored() && f.Session == r.mirror.link:
 		r.judgeMirror(f.Comparison, out)
 	case f.Session != r.session.ID:
 	case r.pairing():

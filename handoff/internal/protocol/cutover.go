@@ -40,7 +40,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
-	if r.mirrored() && p.ver > 0 && !r.session.Pair {
+	if r.Mirrored() && p.ver > 0 && !r.session.Pair {
 		r.swapBack(p, out)
 
 		return
@@ -161,10 +161,10 @@ func (r *Replica) Left(addr segue.Address, turn uint64, at Moment, out *Effects)
 // Unmovable handles a process that cannot be encoded. It proposes a quarantine if that is allowed. Otherwise it
 // aborts the session, and has the shard held unless it is mirrored.
 func (r *Replica) Unmovable(addr segue.Address, failed string, out *Effects) {
-	if r.role == Flipping && !r.mirrored() && r.unfit(addr, failed) {
+	if r.role == Flipping && !r.Mirrored() && r.unfit(addr, failed) {
 		r.isolate(addr, out)
 	} else {
-		r.Abort(r.session.ID, failed, !r.mirrored(), addr, out)
+		r.Abort(r.session.ID, failed, !r.Mirrored(), addr, out)
 	}
 }
 
@@ -240,7 +240,7 @@ func (r *Replica) propose(out *Effects) {
 
 	r.become(Committing)
 
-	if r.unlogged() {
+	if r.Unlogged() {
 		r.replacement.phase = phaseSealed
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
 	} else {

@@ -192,7 +192,7 @@ func (w *world) sourceActions(x int, r *Replica, add adder) {
 	}
 
 	moves := !r.view.Held && r.view.Assigned == peer(1-x)
-	pairs := !moves && !r.mirrored() && r.view.AssignedMirror == peer(1-x)
+	pairs := !moves && !r.Mirrored() && r.view.AssignedMirror == peer(1-x)
 
 	if r.role == Owner && r.view.Session.ID == 0 && w.connected(x) && !w.dead[1-x] && (moves || pairs) &&
 		int(w.lastSession()) < w.plan.sessions && !w.proposedOpen() && w.tables[w.at[x]].Live(nodeID(1-x), peer(1-x).Inc) {
@@ -234,7 +234,7 @@ func (r *Replica) uses(id segue.SessionID) bool {
 
 // logged returns the follower that the log names: the target of a pairing, or the mirror.
 func (r *Replica) logged() *follower {
-	if r.pairing() && !r.unlogged() {
+	if r.pairing() && !r.Unlogged() {
 		return &r.source.learner
 	}
 

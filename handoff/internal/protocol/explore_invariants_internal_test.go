@@ -38,7 +38,7 @@ func (w *world) check() {
 		for x := range 2 {
 			for _, r := range w.replicas(x) {
 				p := r.peek(worldKinds[i])
-				if w.dead[x] || w.expired[x] || p == nil || p.mode != Local || !r.owner() || (p.lost && r.Loading()) || p.work == workLoad {
+				if w.dead[x] || w.expired[x] || p == nil || p.mode != Local || !r.Owns() || (p.lost && r.Loading()) || p.work == workLoad {
 					continue
 				}
 

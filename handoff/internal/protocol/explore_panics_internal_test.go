@@ -188,7 +188,7 @@ func (w *world) poisonedOwner(i int) (x int, p *process) {
 
 // checkMirrorOutlivesPanics is the other half of I13: only a fault ends a mirror.
 func (w *world) checkMirrorOutlivesPanics(x int, e *Effect) {
-	if w.panics == 0 || w.faults > 0 || !w.rep[x].mirrored() {
+	if w.panics == 0 || w.faults > 0 || !w.rep[x].Mirrored() {
 		return
 	}
 

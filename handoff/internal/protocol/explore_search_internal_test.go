@@ -256,7 +256,7 @@ func (w *world) good() bool {
 func (w *world) broken(i int) bool {
 	for x := range 2 {
 		r, p := w.of(x, worldKinds[i]), w.proc(x, i)
-		if p != nil && p.mode == Local && p.broken != "" && r.owner() && !w.dead[x] && w.top().At(r.cfg.Shard).Owner == nodeID(x) {
+		if p != nil && p.mode == Local && p.broken != "" && r.Owns() && !w.dead[x] && w.top().At(r.cfg.Shard).Owner == nodeID(x) {
 			return true
 		}
 	}

@@ -170,13 +170,13 @@ func (w *trio) carry(x int, e *Effect) {
 		w.lose()
 	case k == EffectOutOfSync:
 		propose(ownership.OutOfSync{Session: e.Session, Shards: shards})
-	case k == EffectAbort && r.unlogged():
+	case k == EffectAbort && r.Unlogged():
 		w.withdraws = true
 	case k == EffectAbort:
 		propose(ownership.Abort{Session: e.Session, Shards: shards})
-	case k == EffectCommit && x == nodeC && !e.Barred && r.unlogged():
+	case k == EffectCommit && x == nodeC && !e.Barred && r.Unlogged():
 		propose(ownership.Reassign{Shard: epoch, To: s.To.Node, ToInc: s.To.Inc})
-	case k == EffectCommit && r.unlogged():
+	case k == EffectCommit && r.Unlogged():
 		propose(ownership.OutOfSync{Session: 1, Shards: shards}, ownership.Open{
 			Session: s.ID, From: s.From.Node, FromInc: s.From.Inc, To: s.To.Node, ToInc: s.To.Inc, Pair: true, Shards: []ownership.ShardEpoch{epoch},
 		})
@@ -264,7 +264,7 @@ func (w *trio) steps() []trioStep {
 		add(w.at[x]+1 < len(w.tables), name+" applies an entry", func(w *trio) { w.at[x]++; w.apply(x) })
 		add(len(w.stores[x].queued) > 0, name+" syncs its next writes", func(w *trio) { w.sync(x) })
 		add(w.turn[x] != nil, name+" ends a turn", func(w *trio) { w.endTurn(x) })
-		add(r.owner() && !w.asked[x] && len(w.acked) < w.plan.writes, name+" gets a write", func(w *trio) {
+		add(r.Owns() && !w.asked[x] && len(w.acked) < w.plan.writes, name+" gets a write", func(w *trio) {
 			n := uint64(len(w.acked) + 1)
 			w.asked[x] = true
 			w.on(x, func(r *Replica, at Moment, out *Effects) {

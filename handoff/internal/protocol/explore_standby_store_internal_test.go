@@ -43,7 +43,7 @@ func (w *trio) persist(x int, out *Effects) {
 	s.barrier = s.barrier.clone()
 	s.barrier.Issue(writes, 0, Moment{})
 	s.barrier.Hold(s.owned, Moment{}, out)
-	s.owned = w.rep[x].owner()
+	s.owned = w.rep[x].Owns()
 
 	if len(writes) > 0 {
 		s.queued = append(slices.Clip(s.queued), writes)

@@ -11,7 +11,7 @@ import (
 // check requires that the owner and the logged mirror have every acknowledged write, once.
 func (w *trio) check() {
 	for x, r := range w.rep {
-		if w.gone || w.dead[x] || (!r.owner() && w.top().Shards[0].Mirror.Node != nodeID(x)) {
+		if w.gone || w.dead[x] || (!r.Owns() && w.top().Shards[0].Mirror.Node != nodeID(x)) {
 			continue
 		}
 

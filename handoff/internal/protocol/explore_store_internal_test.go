@@ -147,7 +147,7 @@ func (w *world) persist(x int, shard segue.ShardID, effects Effects) Effects {
 	s.barriers[x][shard].Issue(writes, 0, w.moment(x))
 	s.barriers[x][shard].Hold(s.owned[x][shard], w.moment(x), &effects)
 
-	s.owned[x][shard] = r.owner()
+	s.owned[x][shard] = r.Owns()
 	if len(writes) > 0 {
 		s.queued[x] = append(s.queued[x], writes)
 	}
@@ -188,7 +188,7 @@ func (w *world) rewindActions(x int, add adder) {
 	}
 
 	// A node that begins a session after a rewind hears of it from the former owner.
-	if (w.stores.untold[x] && !w.stores.untold[1-x]) || (w.stores.untold[x] && w.rep[x].owner()) {
+	if (w.stores.untold[x] && !w.stores.untold[1-x]) || (w.stores.untold[x] && w.rep[x].Owns()) {
 		add(false, func(w *world) bool {
 			w.stores.untold[x] = false
 			w.on(x, w.rep[x], (*Replica).Rewound)
@@ -371,7 +371,7 @@ func (w *world) checkDurable() {
 }
 
 func (w *world) checkRemembered(c *record.Chain) {
-	table := record.ReplyCache(c.Table(0))
+	table := c.Table(0)
 
 	for _, id := range decode(c.Records[0]) {
 		client, n := int(id-'a')/8, int(id-'a')%8

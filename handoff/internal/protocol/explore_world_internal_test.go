@@ -199,7 +199,7 @@ func newWorld(p *plan) *world {
 		w.seedStore()
 	}
 
-	for p.baked && !w.rep[nodeA].mirrored() && !w.rep[nodeB].mirror.synced {
+	for p.baked && !w.rep[nodeA].Mirrored() && !w.rep[nodeB].mirror.synced {
 		w = w.goOn()
 	}
 
@@ -251,7 +251,7 @@ func (w *world) of(x int, addr segue.Address) *Replica {
 
 	// With atomic work, a turn can end within the entry that ends the quarantine.
 	for _, r := range w.apart[x] {
-		if r.owner() && r.procs[addr] != nil {
+		if r.Owns() && r.procs[addr] != nil {
 			return r
 		}
 	}
@@ -322,7 +322,7 @@ func cloneReplica(r *Replica) *Replica {
 
 	for _, p := range r.procs {
 		q := *p
-		q.table = record.ReplyCache(cloneTable(record.Table(p.table)))
+		q.table = record.Table(cloneTable(p.table))
 		q.queue = cloneCalls(p.queue)
 		q.sent = cloneCalls(p.sent)
 		if p.stored != nil {

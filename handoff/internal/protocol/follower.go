@@ -47,12 +47,12 @@ func (f *follower) setProgress(p *process, confirmed uint64, hash segue.Digest) 
 	}
 }
 
-// mirrored reports whether this node owns the shard and has a mirror.
-func (r *Replica) mirrored() bool { return r.mirror.link != 0 }
+// Mirrored reports whether this node owns the shard and has a mirror.
+func (r *Replica) Mirrored() bool { return r.mirror.link != 0 }
 
 // trackMirror makes or drops the record of the mirror, as the log says.
 func (r *Replica) trackMirror() {
-	if !r.owner() {
+	if !r.Owns() {
 		r.mirror = follower{}
 	} else if r.mirror.link != r.view.MirrorSession {
 		r.mirror = follower{link: r.view.MirrorSession}
@@ -61,7 +61,7 @@ func (r *Replica) trackMirror() {
 
 // followers returns the followers of p, the mirror first. Either may be nil.
 func (r *Replica) followers(p *process) (list [2]*follower) {
-	if p.mode == Local && r.mirrored() {
+	if p.mode == Local && r.Mirrored() {
 		list[0] = &r.mirror
 	}
 
@@ -96,7 +96,7 @@ func (r *Replica) NeedsConfirm(k frame.FrameKind) bool {
 		return k == frame.KindMirror || k == frame.KindFlip || k == frame.KindTake
 	}
 
-	return r.mirrored() && (k == frame.KindMirror || k == frame.KindClose)
+	return r.Mirrored() && (k == frame.KindMirror || k == frame.KindClose)
 }
 
 // update sends the state after a turn to a follower, in that node's format.

@@ -30,7 +30,7 @@ func TestHalfAMillionIDsSurviveACheckpoint(t *testing.T) {
 		}
 	})
 
-	table := record.ReplyCache(opened)
+	table := opened
 	table.Expire(int64(time.Hour+time.Minute-1), record.Proof{At: record.ProvesAll})
 
 	if got := knownIDs(&table, ids+10_000); got != ids {
@@ -105,14 +105,14 @@ func once(n int) record.ClientID {
 }
 
 // putIDs records the requests [from, to) as run at time 0.
-func putIDs(table *record.ReplyCache, from, to int) {
+func putIDs(table *record.Table, from, to int) {
 	for i := from; i < to; i++ {
 		table.Put(record.Entry{Client: once(i), N: 1}, &worldLimits)
 	}
 }
 
 // knownIDs counts the duplicates among the requests [0, n).
-func knownIDs(table *record.ReplyCache, n int) (known int) {
+func knownIDs(table *record.Table, n int) (known int) {
 	for i := range n {
 		if got, _ := table.Admit(&record.Request{Client: once(i), N: 1, Base: 1}, 0, &worldLimits); got == record.AdmitDuplicate {
 			known++

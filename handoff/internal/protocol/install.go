@@ -43,7 +43,7 @@ func (s *Stored) incoming(from origin) *incoming {
 }
 
 func (in *incoming) entry(mode Mode) *process {
-	return &process{addr: in.addr, mode: mode, ver: in.state.Ver, table: record.ReplyCache(in.table), exists: in.exists, disk: in.disk}
+	return &process{addr: in.addr, mode: mode, ver: in.state.Ver, table: in.table, exists: in.exists, disk: in.disk}
 }
 
 // install is the only way into a replica for a process that existed before. It makes the entry and
@@ -120,7 +120,7 @@ func (r *Replica) readCondition(p *process, in *incoming, now int64) (undelivere
 	}
 
 	if in.from == fromCheckpoint {
-		p.table = record.ReplyCache(table)
+		p.table = table
 	}
 
 	r.setExists(p, opened.Exists() || opened.Poisoned())
@@ -134,7 +134,7 @@ func (r *Replica) readCondition(p *process, in *incoming, now int64) (undelivere
 func (p *process) endPassive(stored record.Table, l *record.Limits) {
 	if p.disk&remembers != 0 {
 		since := p.table.Entries()
-		p.table = record.ReplyCache(stored)
+		p.table = stored
 
 		for _, e := range since {
 			p.table.Put(e, l)

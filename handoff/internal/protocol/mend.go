@@ -39,7 +39,7 @@ func (r *Replica) trackTwin(former *view.View) {
 // Holding describes the replica's copy of a process.
 func (r *Replica) Holding(addr segue.Address, now int64) Held {
 	twin := r.view.Owner
-	if r.owner() {
+	if r.Owns() {
 		twin = cmp.Or(r.view.Mirror, r.disk.twin)
 	}
 

@@ -102,11 +102,11 @@ func (r *Replica) unanswered(c *call, out *Effects) {
 // appliedAsMirror follows the log while this node is the mirror.
 func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 	switch {
-	case r.unlogged():
+	case r.Unlogged():
 		r.appliedAsStandby(at, out)
-	case r.owner() && r.behind:
+	case r.Owns() && r.behind:
 		r.resumeBehind(at, out)
-	case r.owner(): // the owner died
+	case r.Owns(): // the owner died
 		r.promote(at, out)
 	case r.view.MirrorSession == r.session.ID:
 		r.target.upToDate = true
@@ -156,7 +156,7 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 // that a new process with the same address starts at version 1. The host calls it after
 // [Replica.Sweep].
 func (r *Replica) Bury(out *Effects) {
-	if r.role != Owner || !r.mirrored() || r.mirror.lost || r.view.AssignedMirror == (view.Peer{}) {
+	if r.role != Owner || !r.Mirrored() || r.mirror.lost || r.view.AssignedMirror == (view.Peer{}) {
 		// Without an AssignedMirror, the mirror is temporary, as in a bake, and drops all its records when it
 		// ends.
 		return
@@ -309,7 +309,7 @@ func (r *Replica) diverted() bool {
 
 	// A swap that makes this node the mirror is finished even if the assignment has changed, because an abort
 	// would leave the shard without a mirror.
-	return v.Assigned != r.session.To && (!r.session.Bake || !r.mirrored())
+	return v.Assigned != r.session.To && (!r.session.Bake || !r.Mirrored())
 }
 
 // pair resumes a process whose record was sent to the target of a pairing.

@@ -168,6 +168,9 @@ func TestDeferredStandbyIsNotSealed(t *testing.T) {
 		r.Flip(donor, out)
 		r.Frozen(donor, r.procs[donor].turn, encode(nil, 3), "", p.at, out)
 		r.Frame(&frame.Frame{Kind: frame.KindConfirm, Session: s.ID, Process: donor, Ver: 3}, p.at, out)
+		r.Frame(&frame.Frame{
+			Kind: frame.KindCompared, Session: s.ID, Comparison: &frame.Comparison{Owner: r.versions(), Copy: r.versions()},
+		}, p.at, out)
 
 		want := phaseSealed
 		if fails {

@@ -79,7 +79,7 @@ func (r *Replica) Passivate(b *Barrier, at Moment, release func(c *Candidate) bo
 			return false
 		}
 
-		c = Candidate{Process: p.addr, Mirror: p.mode == Mirror, Mirrored: r.mirrored(), Record: p.newest()}
+		c = Candidate{Process: p.addr, Mirror: p.mode == Mirror, Mirrored: r.Mirrored(), Record: p.newest()}
 		for i := range p.table.Entries() {
 			c.Written = max(c.Written, p.table.Entries()[i].At)
 		}
@@ -139,7 +139,7 @@ func (r *Replica) mayPassivate(at Moment) bool {
 		return false
 	}
 
-	return r.role == Owner || (r.role == Mirroring && r.target.upToDate && !r.unlogged() && !r.shared() && r.disk.peerStores)
+	return r.role == Owner || (r.role == Mirroring && r.target.upToDate && !r.Unlogged() && !r.shared() && r.disk.peerStores)
 }
 
 func (r *Replica) passivates() bool {
@@ -170,7 +170,7 @@ func (r *Replica) keepPassive(p *process) {
 // leavePassive registers a process as passive while its shard is loaded, instead of bringing it into memory. It
 // reports false if that is not allowed.
 func (r *Replica) leavePassive(s *Stored, at Moment) bool {
-	p := process{addr: s.Process, ver: s.Record.Ver, table: record.ReplyCache(s.Table)}
+	p := process{addr: s.Process, ver: s.Record.Ver, table: s.Table}
 	if !s.Dormant || s.Outdated || s.Gap || !r.passivates() || r.durability(&p) == Volatile || r.disk.loading == 0 {
 		return false
 	}

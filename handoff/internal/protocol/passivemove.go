@@ -16,7 +16,7 @@ import (
 // because it needs the states in memory. So do timers, because only this node knows when to wake a passive process
 // for them.
 func (r *Replica) movesPassive(s view.Session) bool {
-	if !r.shared() || s.Pair || s.Bake || r.mirrored() || r.view.Unread || r.passive.timed {
+	if !r.shared() || s.Pair || s.Bake || r.Mirrored() || r.view.Unread || r.passive.timed {
 		return false
 	}
 

@@ -43,7 +43,7 @@ func (r *Replica) patchBase(f *frame.Frame) (_ record.Sealed, needed bool) {
 // session stays the same, the receiver gets every version of p in order and from no other sender, so each can be a
 // patch on the previous one.
 func (r *Replica) linkOf(p *process) segue.SessionID {
-	if p.mode == Local && r.mirrored() {
+	if p.mode == Local && r.Mirrored() {
 		return r.mirror.link
 	}
 

@@ -44,7 +44,7 @@ func (r *Replica) shared() bool {
 }
 
 // persists reports whether this node writes the shard to its store now.
-func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() || r.owner()) }
+func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() || r.Owns()) }
 
 // TakeWrites returns the writes of the last event. They are valid until the next one.
 func (r *Replica) TakeWrites() []Write {
@@ -189,7 +189,7 @@ func (r *Replica) persistWhole(p *process, sealed *record.Sealed, chunks segue.S
 // storedReplies converts cached replies for a shared store, from which the release of the mirror or
 // the target may have to load the process.
 func (r *Replica) storedReplies(p *process, table []record.Entry) []record.Entry {
-	if !r.shared() || !r.owner() || r.cfg.Storage.AdaptReplies == nil {
+	if !r.shared() || !r.Owns() || r.cfg.Storage.AdaptReplies == nil {
 		return table
 	}
 

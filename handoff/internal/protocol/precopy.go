@@ -139,7 +139,7 @@ func (r *Replica) idsFromSource(f *frame.Frame, at Moment, out *Effects) {
 func (t *target) attachIDs(f *frame.Frame, now int64) {
 	if l := t.ids[f.Process]; l != nil {
 		l.Rebase(now)
-		(*record.ReplyCache)(&f.Table).SetLog(l, f.Ver)
+		f.Table.SetLog(l, f.Ver)
 		delete(t.ids, f.Process)
 	}
 }

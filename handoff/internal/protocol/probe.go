@@ -15,7 +15,7 @@ func (r *Replica) probeIf(taken bool, way probe.Way) {
 
 // probeApplied is called when the replica has a new view, and has not acted on it yet.
 func (r *Replica) probeApplied(former *view.View) {
-	if !r.owner() {
+	if !r.Owns() {
 		return
 	}
 
@@ -33,7 +33,7 @@ func (r *Replica) probeApplied(former *view.View) {
 		r.probeIf(r.view.Recovered && !r.target.upToDate, probe.TargetRecovery)
 		r.probeIf(r.view.Recovered && r.target.upToDate, probe.Mirror)
 	case r.role == Mirroring:
-		r.probeIf(!r.unlogged(), probe.Mirror)
+		r.probeIf(!r.Unlogged(), probe.Mirror)
 		r.probeIf(r.MayAdopt(), probe.Standby)
 	}
 }
@@ -59,4 +59,4 @@ func (r *Replica) probeInstall(from origin) {
 func (r *Replica) probeAdoption() { r.probeIf(true, probe.Standby) }
 func (r *Replica) probeAbort()    { r.probeIf(!r.cfg.Apart && !r.session.Pair, probe.Abort) }
 func (r *Replica) probeRepair()   { r.probeIf(!r.cfg.Apart, probe.RewindRepair) }
-func (r *Replica) probeRejoin()   { r.probeIf(r.owner(), probe.QuarantineEnds) }
+func (r *Replica) probeRejoin()   { r.probeIf(r.Owns(), probe.QuarantineEnds) }

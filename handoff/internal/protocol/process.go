@@ -39,7 +39,7 @@ type process struct {
 	turn  uint64 // identifies the host's current operation, 0 if there is none
 
 	flip  segue.Digest // hash of the last record or block sent between the nodes, for the session's [Tally]
-	table record.ReplyCache
+	table record.Table
 
 	running *call    // if work is workTurn
 	queue   []*call  // waiting to run here; Delegated: waiting for the outcome of a proposed abort

@@ -35,7 +35,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 
 	r.completeAsOwner(at, out)
 
-	if r.mirrored() && !r.linked {
+	if r.Mirrored() && !r.linked {
 		r.loseMirror("the stream to the mirror was lost", out)
 	}
 }
@@ -50,7 +50,7 @@ func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
 		// The source, which may now be the mirror, gets every result ahead of the CLOSE frame that promote sent.
 		// It lacks only the last write of a process that this node rejected.
 		p.confirmed = p.ver
-	} else if r.mirrored() {
+	} else if r.Mirrored() {
 		r.loseMirror("a process could not be returned to the source", out)
 	}
 

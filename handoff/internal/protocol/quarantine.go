@@ -50,7 +50,7 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	}
 
 	switch {
-	case r.role != Flipping, r.mirrored(), p != nil && p.paired:
+	case r.role != Flipping, r.Mirrored(), p != nil && p.paired:
 		// A quarantine is not safe now: the session may already be committed, or a mirror would keep an unusable
 		// copy. Abort instead. The next session quarantines the process, since unfit has noted it.
 		r.Abort(f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
@@ -89,7 +89,7 @@ func (r *Replica) Isolate(addr segue.Address, other *Replica, out *Effects) {
 	r.audit(out)
 
 	p := r.find(addr)
-	if p == nil && r.owner() && r.role.source() { // a session keeps the entry even of an ended process
+	if p == nil && r.Owns() && r.role.source() { // a session keeps the entry even of an ended process
 		p = r.markLost(addr)
 		r.Lose(addr, out)
 	}
@@ -103,7 +103,7 @@ func (r *Replica) Isolate(addr segue.Address, other *Replica, out *Effects) {
 	delete(r.disk.saving, addr)
 	delete(r.disk.withheld, addr)
 
-	if !r.owner() { // this node is the target that rejected the process
+	if !r.Owns() { // this node is the target that rejected the process
 		r.discard(p)
 
 		for _, c := range p.queue {
@@ -130,7 +130,7 @@ func (r *Replica) Isolate(addr segue.Address, other *Replica, out *Effects) {
 // Dissolve ends the replica of a quarantined process that returns to its home shard on this node. Call it after
 // [Replica.Applied], and pass its result to [Rejoin].
 func (r *Replica) Dissolve(addr segue.Address, out *Effects) *Detached {
-	if !r.owner() || (r.role != Owner && r.role != Opening) {
+	if !r.Owns() || (r.role != Owner && r.role != Opening) {
 		return nil // a former owner keeps the replica, to forward late requests
 	}
 
@@ -158,7 +158,7 @@ func (r *Replica) Rejoin(addr segue.Address, p *Detached, at Moment, out *Effect
 	delete(r.quarantined, addr)
 	r.probeRejoin()
 
-	if r.unlogged() { // the standby's copy is no longer complete
+	if r.Unlogged() { // the standby's copy is no longer complete
 		r.StandDown(out)
 		r.Retreat(r.session.ID, "a quarantined process rejoined the shard", false, out)
 	}
@@ -170,7 +170,7 @@ func (r *Replica) Rejoin(addr segue.Address, p *Detached, at Moment, out *Effect
 	case p != nil:
 		r.adopt(p)
 		r.start(p, at, out)
-	case !r.owner() || r.Knows(addr):
+	case !r.Owns() || r.Knows(addr):
 	case r.cfg.Storage != nil:
 		r.loadProcess(addr).lost = true // the load clears this flag if the store has the process
 	case !r.view.Lossy:

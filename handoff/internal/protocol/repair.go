@@ -17,7 +17,7 @@ const passiveInRewind = "(possibly: passive processes that had ended and started
 // Rewound reports that the store has lost writes to the shard. An owner repairs the shard once no session is open.
 // A node that is about to become the owner repairs it when it does.
 func (r *Replica) Rewound(at Moment, out *Effects) {
-	if !r.owner() && !r.role.target() && !r.disk.private {
+	if !r.Owns() && !r.role.target() && !r.disk.private {
 		return
 	}
 
@@ -36,7 +36,7 @@ func (r *Replica) Rewound(at Moment, out *Effects) {
 
 // Incomplete reports whether an owner has yet to read its shard, or to write all of it.
 func (r *Replica) Incomplete() bool {
-	return r.owner() && (r.disk.rewound || r.disk.loading != 0 || !r.disk.complete)
+	return r.Owns() && (r.disk.rewound || r.disk.loading != 0 || !r.disk.complete)
 }
 
 // repair starts a pending repair, if this node is the owner and no session or load is in progress.

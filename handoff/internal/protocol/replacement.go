@@ -28,8 +28,8 @@ type replacement struct {
 	confirms int         // owner: the standby's confirmations, first of CLOSE and then of Open
 }
 
-// unlogged reports whether the replica's session is a pairing that its log does not show yet.
-func (r *Replica) unlogged() bool {
+// Unlogged reports whether the replica's session is a pairing that its log does not show yet.
+func (r *Replica) Unlogged() bool {
 	return r.replacement.phase != phaseNone && r.replacement.phase != phaseOpened
 }
 
@@ -65,7 +65,7 @@ func (r *Replica) nextMirror() view.Peer {
 		to = v.Assigned
 	}
 
-	if !v.Redundant || !r.mirrored() || to == v.Mirror || to == r.cfg.Self {
+	if !v.Redundant || !r.Mirrored() || to == v.Mirror || to == r.cfg.Self {
 		return view.Peer{}
 	}
 
@@ -76,7 +76,7 @@ func (r *Replica) nextMirror() view.Peer {
 func (r *Replica) standbyFor(p *process, c *call) view.Peer {
 	c.standby = 0
 
-	if !p.paired || !r.unlogged() {
+	if !p.paired || !r.Unlogged() {
 		return view.Peer{}
 	}
 
@@ -121,7 +121,7 @@ func (r *Replica) advanceSwitch(out *Effects) {
 // appliedUnlogged follows the log at the owner while the pairing is unlogged.
 func (r *Replica) appliedUnlogged(at Moment, out *Effects) {
 	switch v := &r.view; {
-	case !r.owner():
+	case !r.Owns():
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRecovered})
 		r.forget(out)
 	case v.Session.ID == r.session.ID, v.MirrorSession == r.session.ID: // a snapshot may skip to the standby's commit
@@ -154,7 +154,7 @@ func (r *Replica) switched(at Moment, out *Effects) {
 // WithdrawPairing ends an unlogged pairing at the owner: one that was not sealed, or that the log
 // has ruled out.
 func (r *Replica) WithdrawPairing(id segue.SessionID, at Moment, out *Effects) {
-	if id != r.session.ID || !r.unlogged() || !r.role.source() {
+	if id != r.session.ID || !r.Unlogged() || !r.role.source() {
 		return
 	}
 
@@ -223,7 +223,7 @@ func (r *Replica) OpensForOwner() bool {
 
 // StandDown drops the copy of a standby, unless its adoption may still be logged.
 func (r *Replica) StandDown(out *Effects) {
-	if r.role == Mirroring && r.unlogged() && r.replacement.phase != phaseProposed {
+	if r.role == Mirroring && r.Unlogged() && r.replacement.phase != phaseProposed {
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
 		r.forget(out)
 	}
@@ -232,10 +232,10 @@ func (r *Replica) StandDown(out *Effects) {
 // appliedAsStandby follows the log at the standby.
 func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	switch v := &r.view; {
-	case r.owner() && r.MayAdopt():
+	case r.Owns() && r.MayAdopt():
 		r.target.upToDate = true
 		r.promote(at, out)
-	case r.owner(): // the copy is incomplete: the leader assigned the shard here without state, and recorded the loss
+	case r.Owns(): // the copy is incomplete: the leader assigned the shard here without state, and recorded the loss
 		r.forget(out)
 		r.admitSuccessor(&view.View{}, at, out)
 	case v.Epoch != r.replacement.epoch:

@@ -224,12 +224,12 @@ func (r *Replica) open(s view.Session, q Role) {
 	r.become(q)
 }
 
-// owner reports whether the local log makes this incarnation the owner.
-func (r *Replica) owner() bool { return r.view.Owner == r.cfg.Self }
+// Owns reports whether the local log makes this incarnation the owner.
+func (r *Replica) Owns() bool { return r.view.Owner == r.cfg.Self }
 
 // serves reports whether processes in mode Local may run and be answered.
 func (r *Replica) serves(at Moment) bool {
-	return r.owner() && (at.Lease || !r.holds(ruleLease))
+	return r.Owns() && (at.Lease || !r.holds(ruleLease))
 }
 
 // Applied reports the local log's view after an entry that concerns the shard.
@@ -255,7 +255,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 
 	switch r.role {
 	case Idle, Forwarding:
-		if !r.owner() {
+		if !r.Owns() {
 			return
 		}
 
@@ -263,7 +263,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	case Owner:
 		r.appliedAsOwner(out)
 	case Opening, Flipping, Committing, Aborting:
-		if r.unlogged() {
+		if r.Unlogged() {
 			r.appliedUnlogged(at, out)
 		} else {
 			r.appliedAsSource(at, out)
@@ -274,7 +274,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 		r.appliedAsMirror(at, out)
 	}
 
-	if former.MirrorSession != 0 && v.MirrorSession == 0 && r.owner() {
+	if former.MirrorSession != 0 && v.MirrorSession == 0 && r.Owns() {
 		r.settleAll(at, out)
 	}
 
@@ -302,7 +302,7 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 
 func (r *Replica) appliedAsOwner(out *Effects) {
 	switch {
-	case !r.owner():
+	case !r.Owns():
 		r.forget(out) // this node was suspended and its mirror took over, or it is fenced and about to exit
 	case r.view.Session.ID != 0 && r.view.Session.From == r.cfg.Self:
 		// This node had given up on a proposed session, but Raft has opened it after all.
@@ -374,7 +374,7 @@ func (r *Replica) ExtendRetention(at Moment) {
 
 // Leased reports that the node has regained its lease.
 func (r *Replica) Leased(at Moment, out *Effects) {
-	if !r.owner() {
+	if !r.Owns() {
 		return
 	}
 
@@ -386,7 +386,7 @@ func (r *Replica) Leased(at Moment, out *Effects) {
 
 // Drained reports that the stream to the source or the mirror has capacity again.
 func (r *Replica) Drained(at Moment, out *Effects) {
-	if r.role != Executing && !r.mirrored() && r.source.learner.link == 0 {
+	if r.role != Executing && !r.Mirrored() && r.source.learner.link == 0 {
 		return
 	}
 

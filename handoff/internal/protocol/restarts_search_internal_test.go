@@ -20,7 +20,7 @@ import (
 func (s *site) probe(addr segue.Address) (ver uint64, refusal segue.Code) {
 	for x := range s.nodes {
 		n := &s.nodes[x]
-		if n.down || !n.replicas[n.shardOf(addr)].owner() {
+		if n.down || !n.replicas[n.shardOf(addr)].Owns() {
 			continue
 		}
 

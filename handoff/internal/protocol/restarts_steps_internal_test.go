@@ -172,7 +172,7 @@ func (s *site) replicaSteps(x int, add func(name string, do func(s *site))) {
 			}
 		}
 
-		if r.owner() && !r.admission.shut && !r.accounted() { // a call to an absent process would cause this audit
+		if r.Owns() && !r.admission.shut && !r.accounted() { // a call to an absent process would cause this audit
 			add("counts its processes", func(s *site) { s.on(x, id, func(r *Replica, _ Moment, out *Effects) { r.audit(out) }) })
 		}
 	}
@@ -185,7 +185,7 @@ func (s *site) hasSessionLeft(last segue.SessionID) bool {
 
 func (s *site) mayOpen(x int, r *Replica) bool {
 	to, pair := r.Destination()
-	if to.Inc == 0 || !s.hasSessionLeft(r.view.LastSession) || (r.mirrored() && (pair || !r.mirror.inSync())) {
+	if to.Inc == 0 || !s.hasSessionLeft(r.view.LastSession) || (r.Mirrored() && (pair || !r.mirror.inSync())) {
 		return false
 	}
 
@@ -215,7 +215,7 @@ func (s *site) disturbances() (steps []siteStep) {
 		}
 
 		due := s.plan.writes && !s.written && (s.faults == 0 || s.plan.three) && len(s.frames) == 0
-		if due && n.moment().Lease && n.replicas[n.shardOf(victim)].owner() {
+		if due && n.moment().Lease && n.replicas[n.shardOf(victim)].Owns() {
 			steps = append(steps, siteStep{"a client writes", func(s *site) {
 				s.written = true
 				s.write(x, victim, 4)

@@ -65,7 +65,7 @@ func (s *source) acknowledge(p *process) bool {
 // without a session.
 func (r *Replica) Move(s view.Session) bool {
 	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.sendable(s) ||
-		(r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync())) {
+		(r.Mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync())) {
 		return false
 	}
 
@@ -101,7 +101,7 @@ func (r *Replica) Abort(s segue.SessionID, reason string, hold bool, culprit seg
 
 	switch r.role {
 	case Opening:
-		if r.view.Session.ID != s && !r.unlogged() {
+		if r.view.Session.ID != s && !r.Unlogged() {
 			r.Refused(s, out) // an Open that shows up later is answered with Abort
 
 			return
@@ -112,9 +112,9 @@ func (r *Replica) Abort(s segue.SessionID, reason string, hold bool, culprit seg
 	}
 
 	r.become(Aborting)
-	r.source.learner.lost = r.source.learner.lost || r.unlogged()
+	r.source.learner.lost = r.source.learner.lost || r.Unlogged()
 
-	if r.unlogged() && r.replacement.phase != phaseCopying && r.holds(ruleSealBinds) {
+	if r.Unlogged() && r.replacement.phase != phaseCopying && r.holds(ruleSealBinds) {
 		// A standby with a complete copy may take over, so its pairing can only be canceled through Raft. Get the
 		// pairing logged first; Replica.switched then proposes the Abort.
 		r.advanceSwitch(out)
@@ -123,12 +123,12 @@ func (r *Replica) Abort(s segue.SessionID, reason string, hold bool, culprit seg
 	}
 
 	// A failed pairing does not hold the shard, which may move without a mirror.
-	out.add(Effect{Kind: EffectAbort, Session: s, Detail: reason, Hold: hold && (!r.session.Pair || r.unlogged()), Process: culprit})
+	out.add(Effect{Kind: EffectAbort, Session: s, Detail: reason, Hold: hold && (!r.session.Pair || r.Unlogged()), Process: culprit})
 }
 
 // Unlinked reports that a session's stream is permanently lost, and why.
 func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
-	if r.mirrored() && s == r.mirror.link {
+	if r.Mirrored() && s == r.mirror.link {
 		r.loseMirror("the stream to the mirror was lost", out)
 	}
 
@@ -301,7 +301,7 @@ func (r *Replica) dropStates(out *Effects) {
 		p.broken = ""
 		p.stored = nil
 		p.flip = segue.Digest{}
-		p.table, p.damage = record.ReplyCache{}, intact
+		p.table, p.damage = record.Table{}, intact
 
 		if !p.forgotten() {
 			r.put(p)
@@ -443,7 +443,7 @@ func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 
 	// In a swap, each end uses the hash that it remembers of the last mirrored record. An end that has passivated
 	// the process has forgotten that hash, so the comparison is skipped.
-	unhashed := r.cfg.Storage != nil && r.mirrored() && (f.Hash == segue.Digest{} || p.flip == segue.Digest{})
+	unhashed := r.cfg.Storage != nil && r.Mirrored() && (f.Hash == segue.Digest{} || p.flip == segue.Digest{})
 
 	if f.Hash != p.flip && !unhashed {
 		r.Abort(f.Session, fmt.Sprintf("%s: the received record differs from the one that was sent", f.Process), false, f.Process, out)
@@ -507,7 +507,7 @@ func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Eff
 		c.token = f.Token
 		r.reply(p, c, f.Reply, f.Ver, out)
 	// This node is no longer allowed to store the result, and cannot tell when the new owner has stored it.
-	case r.shared() && !r.owner() && r.holds(ruleOwnerStores):
+	case r.shared() && !r.Owns() && r.holds(ruleOwnerStores):
 		r.unanswered(c, out)
 	default:
 		r.deliver(p, heldReply{call: c, reply: f.Reply, ver: f.Ver}, at, out)

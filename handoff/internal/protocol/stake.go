@@ -22,7 +22,7 @@ func (r *Replica) StakeIn(id segue.SessionID) Stake {
 	v, s := &r.view, &r.session
 
 	logged := s.ID == id && v.Session.ID == id
-	open := (s.ID == id && r.unlogged()) || (logged && r.role != Aborting)
+	open := (s.ID == id && r.Unlogged()) || (logged && r.role != Aborting)
 	mirrors := v.MirrorSession == id && !r.mirror.lost
 
 	switch {
@@ -32,7 +32,7 @@ func (r *Replica) StakeIn(id segue.SessionID) Stake {
 		return FollowersStake
 	case !mirrors && (!open || (!s.Pair && !s.Bake && v.MirrorSession == 0)):
 		return NoStake
-	case r.owner():
+	case r.Owns():
 		return OwnersStake
 	}
 

@@ -105,25 +105,16 @@ func (r *Replica) Runs(addr segue.Address) bool {
 // It reports false if another node owns it.
 func (r *Replica) Version(addr segue.Address) (ver uint64, ok bool) {
 	if p := r.procs[addr]; p != nil {
-		return p.ver, r.owner()
+		return p.ver, r.Owns()
 	}
 
 	e, _ := r.dir.Get(addr)
 
-	return e.ver, r.owner()
+	return e.ver, r.Owns()
 }
-
-// Owns reports whether the local log makes this incarnation the owner.
-func (r *Replica) Owns() bool { return r.owner() }
-
-// Mirrored reports whether this node owns the shard and has a mirror.
-func (r *Replica) Mirrored() bool { return r.mirrored() }
 
 // InSync reports whether the owner's mirror is complete and reachable.
 func (r *Replica) InSync() bool { return r.mirror.inSync() }
-
-// Unlogged reports whether the session is a pairing that the log does not show yet.
-func (r *Replica) Unlogged() bool { return r.unlogged() }
 
 // ReplacementEpoch returns the epoch in which the unlogged pairing began.
 func (r *Replica) ReplacementEpoch() segue.Epoch { return r.replacement.epoch }

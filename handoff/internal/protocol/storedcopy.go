@@ -54,7 +54,7 @@ func (c *storedCopy) movable() bool {
 
 // track updates the epoch, the former owner and the quarantined process from the log.
 func (r *Replica) track(former *view.View) {
-	if r.owner() {
+	if r.Owns() {
 		r.disk.epoch = r.view.Epoch
 	}
 
@@ -79,7 +79,7 @@ func (r *Replica) markComplete(w wait) {
 
 // completeAsOwner marks the owner's stored copy as complete once every process has been saved.
 func (r *Replica) completeAsOwner(at Moment, out *Effects) {
-	if r.cfg.Storage == nil || r.disk.complete || !r.owner() || !r.disk.movable() {
+	if r.cfg.Storage == nil || r.disk.complete || !r.Owns() || !r.disk.movable() {
 		return
 	}
 
@@ -254,7 +254,7 @@ func (r *Replica) markAllDirty() {
 func (r *Replica) Settle() {
 	r.settled = true
 
-	if (r.owner() || r.role.target() || r.role == Mirroring) && r.persists() && r.disk.complete && !r.cfg.Apart {
+	if (r.Owns() || r.role.target() || r.role == Mirroring) && r.persists() && r.disk.complete && !r.cfg.Apart {
 		r.disk.unsynced = false
 		r.write(Write{Op: WriteSettled})
 	}

@@ -29,7 +29,7 @@ func (r *Replica) Sweep(now int64) {
 		r.collect(p)
 		r.refetch(p)
 
-		if r.role == Owner && !r.mirrored() && !p.pinned(compactionPins) {
+		if r.role == Owner && !r.Mirrored() && !p.pinned(compactionPins) {
 			if r.dir.compacted == nil {
 				r.dir.compacted = byaddress.Map[uint64]{}
 			}

@@ -337,7 +337,7 @@ func (r *Replica) appliedAsTarget(at Moment, out *Effects) {
 	switch {
 	case r.view.Session.ID == r.session.ID:
 		r.claim(out)
-	case r.owner():
+	case r.Owns():
 		r.promote(at, out)
 	default: // aborted
 		r.forget(out)

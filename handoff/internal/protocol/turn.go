@@ -82,7 +82,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	r.list(p, out) // before any caller learns that the process exists
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
-		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.unlogged() && !p.paired, Standby: r.standbyFor(p, c),
+		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.Unlogged() && !p.paired, Standby: r.standbyFor(p, c),
 		Recall: r.recallable(p), Expires: c.deadline(), Store: store, Whole: c.whole,
 		Link: r.linkOf(p), Lost: p.lost || (!p.exists && p.ver == 0 && r.lossy()),
 	})
@@ -331,7 +331,7 @@ func (r *Replica) collect(p *process) {
 	// its version: a new process at this address would restart at version 1, and the mirror would ignore its
 	// updates.
 	free := r.role == Owner || r.role == Opening
-	if (p.mode == Local && free && (p.ver == 0 || !r.mirrored())) || (p.mode == Mirror && p.ver == 0) || p.mode == None {
+	if (p.mode == Local && free && (p.ver == 0 || !r.Mirrored())) || (p.mode == Mirror && p.ver == 0) || p.mode == None {
 		r.discard(p)
 	}
 }

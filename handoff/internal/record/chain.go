@@ -87,7 +87,7 @@ type Chain struct {
 	// rewind. The chain is still valid up to that version.
 	Gap bool
 
-	table ReplyCache
+	table Table
 	clock int64 // the time by which table ages; each entry advances it by up to maxAging
 }
 
@@ -115,7 +115,7 @@ func (c *Chain) Add(entry []byte, l *Limits) error {
 	}
 
 	if first {
-		c.table = ReplyCache(NewTable(e.table))
+		c.table = NewTable(e.table)
 	} else {
 		for i := range e.table {
 			c.table.Put(e.table[i], l)

@@ -1,6 +1,5 @@
 // Package record defines a process as it is sent and stored: its record, its reply table, and the
 // chain of entries that a store keeps of it. See docs/internals/records.md.
 //
-// The package does no I/O and reads no clock. Package handoff publishes most types as aliases, which makes their
-// methods public API. Operations that only the protocol needs are therefore functions.
+// The package does no I/O and reads no clock.
 package record

@@ -300,7 +300,7 @@ func (l *IDLog) LastPiece(s segue.SessionID, now int64) []byte {
 func idLogClient() ClientID { return ClientID{ClientOnce, '$', 'i', 'd', 's'} }
 
 // WithLog returns the entries, plus one that holds the encoded ID log, for a record that must be self-contained.
-func (t *ReplyCache) WithLog(now int64) []Entry {
+func (t *Table) WithLog(now int64) []Entry {
 	l := t.log
 	if l == nil {
 		return t.entries
@@ -311,7 +311,7 @@ func (t *ReplyCache) WithLog(now int64) []Entry {
 	})
 }
 
-// splitLog reverses [ReplyCache.WithLog].
+// splitLog reverses [Table.WithLog].
 func splitLog(entries []Entry) ([]Entry, *IDLog) {
 	i := slices.IndexFunc(entries, func(e Entry) bool { return e.Client == idLogClient() })
 	if i < 0 {

@@ -8,7 +8,7 @@ import (
 )
 
 // knownIDs counts the duplicates among the requests [0, n).
-func knownIDs(table *ReplyCache, n int) (known int) {
+func knownIDs(table *Table, n int) (known int) {
 	limits := Limits{}.WithDefaults()
 	for i := range n {
 		if got, _ := table.Admit(&Request{Client: once(i), N: 1, Base: 1}, 0, &limits); got == AdmitDuplicate {
@@ -21,7 +21,7 @@ func knownIDs(table *ReplyCache, n int) (known int) {
 
 func TestIDLimitReportsTheWindow(t *testing.T) {
 	var (
-		table   ReplyCache
+		table   Table
 		evicted int
 	)
 

@@ -17,7 +17,7 @@ const (
 
 // room reports whether the reply table can take a new client. A one-off request ID always fits, because it can
 // evict an older one.
-func (t *ReplyCache) room(c ClientID, now int64, l *Limits) bool {
+func (t *Table) room(c ClientID, now int64, l *Limits) bool {
 	if c.Once() || int(t.lanes.clients) < l.Lanes {
 		return true
 	}
@@ -38,6 +38,6 @@ func (t *ReplyCache) room(c ClientID, now int64, l *Limits) bool {
 }
 
 // Overflows reports whether c is a new lane that would take the table beyond its limit.
-func (t *ReplyCache) Overflows(c ClientID, l *Limits) bool {
+func (t *Table) Overflows(c ClientID, l *Limits) bool {
 	return !c.Once() && int(t.lanes.clients) >= l.Lanes && t.find(c) < 0
 }

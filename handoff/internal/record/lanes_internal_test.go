@@ -6,7 +6,7 @@ import (
 )
 
 func TestLanesBeyondTheLimit(t *testing.T) {
-	var table ReplyCache
+	var table Table
 
 	limits := Limits{Lanes: 16}.WithDefaults()
 	next := byte(0)

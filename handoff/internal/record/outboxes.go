@@ -57,7 +57,7 @@ func (l *IDLog) renew(pending []ClientID, now int64) {
 }
 
 // HasMessages reports whether the table may hold the ID of a message.
-func (t *ReplyCache) HasMessages() bool {
+func (t *Table) HasMessages() bool {
 	return t.log != nil || (t.once.clients > 0 && slices.ContainsFunc(t.entries, func(e Entry) bool { return e.message() }))
 }
 

@@ -24,7 +24,7 @@ func TestMessageIDsExpireOnlyWithProof(t *testing.T) {
 		"last pending":    {Proof{At: hour, Pending: []ClientID{id(last)}}, [...]bool{false, false, false, true}},
 		"first pending":   {Proof{At: hour, Pending: []ClientID{id(0)}}, [...]bool{true, true, true, false}}, // with its block
 	} {
-		var table ReplyCache
+		var table Table
 
 		for i := range byte(last + 1) {
 			table.Put(Entry{Client: id(i), N: 1, At: 2, Reply: Reply{Body: Body{Name: "deposit"}}}, &limits)

@@ -233,5 +233,5 @@ func (s Sealed) Amend(now int64, change func(*Record) error) (Sealed, error) {
 		return Sealed{}, err
 	}
 
-	return r.Seal((*ReplyCache)(&table).WithLog(now), now)
+	return r.Seal(table.WithLog(now), now)
 }

@@ -64,11 +64,7 @@ type Entry struct {
 // A Table remembers the last executed request of each recent client of one
 // process, so that a retry takes effect once. It is part of the state and
 // travels with it. The zero Table is empty.
-type Table ReplyCache
-
-// A ReplyCache is a [Table] with the operations of the protocol. It is a separate type because
-// package handoff publishes Table with all its methods.
-type ReplyCache struct {
+type Table struct {
 	entries []Entry
 	finder  *tableIndex // built on demand; nil for a small table
 	log     *IDLog      // opaque request IDs that were evicted from entries; nil if there are none
@@ -87,23 +83,20 @@ type usage struct {
 func NewTable(entries []Entry) Table {
 	entries, log := splitLog(entries)
 
-	t := ReplyCache{entries: entries, log: log}
+	t := Table{entries: entries, log: log}
 	for i := range entries {
 		t.count(&entries[i], +1)
 	}
 
-	return Table(t)
+	return t
 }
 
 // Entries returns the entries in no particular order. They are valid until the
 // next change of the table.
 func (t *Table) Entries() []Entry { return t.entries }
 
-// Entries is [Table.Entries].
-func (t *ReplyCache) Entries() []Entry { return t.entries }
-
 // Size estimates the encoded size of the table with its ID log, in bytes.
-func (t *ReplyCache) Size() int {
+func (t *Table) Size() int {
 	const entryBytes, idBytes = 64, 24
 
 	size := len(t.entries)*entryBytes + int(t.lanes.bytes) + int(t.once.bytes)
@@ -115,7 +108,7 @@ func (t *ReplyCache) Size() int {
 }
 
 // Lookup returns the entry of a client as a slice of one element, or nil.
-func (t *ReplyCache) Lookup(c ClientID) []Entry {
+func (t *Table) Lookup(c ClientID) []Entry {
 	if i := t.find(c); i >= 0 {
 		return t.entries[i : i+1]
 	}
@@ -124,27 +117,27 @@ func (t *ReplyCache) Lookup(c ClientID) []Entry {
 }
 
 // Remembers reports whether the request with an opaque ID has run.
-func (t *ReplyCache) Remembers(id ClientID) bool {
+func (t *Table) Remembers(id ClientID) bool {
 	return t.find(id) >= 0 || (t.log != nil && t.log.find(&Request{Client: id}) != nil)
 }
 
 // HasRequestIDs reports whether an entry belongs to an opaque request ID.
-func (t *ReplyCache) HasRequestIDs() bool { return t.once.clients > 0 }
+func (t *Table) HasRequestIDs() bool { return t.once.clients > 0 }
 
 // RequestIDs returns the unexpired entries of opaque request IDs, including the log.
-func (t *ReplyCache) RequestIDs(now int64) []Entry {
+func (t *Table) RequestIDs(now int64) []Entry {
 	return slices.DeleteFunc(slices.Clone(t.WithLog(now)), func(e Entry) bool { return !e.Client.Once() || e.expired(now) })
 }
 
 // Log returns the log of evicted request IDs, or nil.
-func (t *ReplyCache) Log() *IDLog { return t.log }
+func (t *Table) Log() *IDLog { return t.log }
 
 // SetLog replaces the log. Version ver of the process includes every request in l.
-func (t *ReplyCache) SetLog(l *IDLog, ver uint64) { t.log, l.ver = l, ver }
+func (t *Table) SetLog(l *IDLog, ver uint64) { t.log, l.ver = l, ver }
 
 // WithoutLog returns the table without its ID log, for a cutover. The log is sent separately beforehand.
-func (t *ReplyCache) WithoutLog() Table {
-	table := Table(*t)
+func (t *Table) WithoutLog() Table {
+	table := *t
 	table.log = nil
 
 	return table
@@ -165,7 +158,7 @@ const (
 
 // Admit decides about a numbered request; for a duplicate it returns the
 // entry. See docs/internals/records.md.
-func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Decision, *Entry) {
+func (t *Table) Admit(r *Request, now int64, l *Limits) (Decision, *Entry) {
 	if i := t.find(r.Client); i >= 0 {
 		e := &t.entries[i]
 
@@ -203,7 +196,7 @@ func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Decision, *Entry) 
 
 // Put remembers an executed request. Over the byte limit it drops the oldest replies, but not their
 // requests. It returns the IDs that it had to drop.
-func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
+func (t *Table) Put(e Entry, l *Limits) (dropped IDEviction) {
 	i := t.find(e.Client)
 	if i < 0 {
 		i = t.makeRoom(&e, l)
@@ -235,7 +228,7 @@ func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
 }
 
 // evict logs the id of an entry that is about to be overwritten.
-func (t *ReplyCache) evict(e *Entry, now int64, l *Limits) IDEviction {
+func (t *Table) evict(e *Entry, now int64, l *Limits) IDEviction {
 	if t.log == nil {
 		t.log = NewIDLog()
 	}
@@ -246,7 +239,7 @@ func (t *ReplyCache) evict(e *Entry, now int64, l *Limits) IDEviction {
 }
 
 // forgetReplies drops the oldest replies counted in u until u.bytes <= most. It spares the entry at index but.
-func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
+func (t *Table) forgetReplies(u *usage, but, most int) {
 	var old []*Entry
 
 	for i := range t.entries {
@@ -279,7 +272,7 @@ func ForgetReply(e *Entry) {
 }
 
 // makeRoom expires entries for a new client. It returns the entry to evict, or -1.
-func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
+func (t *Table) makeRoom(e *Entry, l *Limits) int {
 	u, clients, _ := t.budget(e.Client, l)
 	full := int(u.clients) >= clients
 
@@ -299,7 +292,7 @@ func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 
 // Prolong delays the expiry of request IDs by d. Lanes do not need that: their retries carry [Request].Age, and
 // are refused if they are too old to be remembered.
-func (t *ReplyCache) Prolong(d, now int64) {
+func (t *Table) Prolong(d, now int64) {
 	if t.log != nil {
 		t.log.shift(d, now)
 	}
@@ -318,7 +311,7 @@ func (t *ReplyCache) Prolong(d, now int64) {
 }
 
 // Expire drops the requests that cannot be retried any more.
-func (t *ReplyCache) Expire(now int64, p Proof) {
+func (t *Table) Expire(now int64, p Proof) {
 	t.entries = slices.DeleteFunc(t.entries, func(e Entry) bool {
 		if !p.releases(&e, now) {
 			return false
@@ -341,7 +334,7 @@ func (t *ReplyCache) Expire(now int64, p Proof) {
 	}
 }
 
-func (t *ReplyCache) budget(c ClientID, l *Limits) (u *usage, clients, bytes int) {
+func (t *Table) budget(c ClientID, l *Limits) (u *usage, clients, bytes int) {
 	if c.Once() {
 		return &t.once, l.Once, l.OnceReplies
 	}
@@ -349,7 +342,7 @@ func (t *ReplyCache) budget(c ClientID, l *Limits) (u *usage, clients, bytes int
 	return &t.lanes, l.Lanes, l.LaneReplies
 }
 
-func (t *ReplyCache) count(e *Entry, sign int32) {
+func (t *Table) count(e *Entry, sign int32) {
 	u := &t.lanes
 	if e.Client.Once() {
 		u = &t.once
@@ -368,7 +361,7 @@ func (e *Entry) expired(now int64) bool { return now-e.At >= int64(Retention) &&
 // Only snapshots hold the whole table, so the interval grows with the table, to keep its share of the written
 // bytes constant. Snapshots are taken at versions that are multiples of the interval, which is a power of two.
 // Even if the interval keeps changing, a multiple of the largest one therefore always gets a snapshot.
-func (t *ReplyCache) SnapshotEvery(record int) uint64 {
+func (t *Table) SnapshotEvery(record int) uint64 {
 	size := len(t.entries)*tableEntrySize + int(t.lanes.bytes+t.once.bytes)
 	if t.log != nil {
 		size += t.log.Len() * idSize

@@ -29,7 +29,7 @@ func entry(c ClientID, n uint64, at time.Duration, size int) Entry {
 // docs/internals/records.md: how a numbered request meets the table.
 func TestTableAdmits(t *testing.T) {
 	limits := Limits{}.WithDefaults()
-	table := ReplyCache(NewTable([]Entry{entry(lane(1), 5, 0, 0), entry(once(2), 1, 0, 0)}))
+	table := Table(NewTable([]Entry{entry(lane(1), 5, 0, 0), entry(once(2), 1, 0, 0)}))
 
 	for name, c := range map[string]struct {
 		r    Request
@@ -61,7 +61,7 @@ func TestTableLimits(t *testing.T) {
 	limits := Limits{Lanes: 4, LaneReplies: 100, Once: 3, OnceReplies: 100}.WithDefaults()
 	fresh := func(c ClientID) Request { return Request{Client: c, N: 1, Base: 1} }
 
-	var table ReplyCache
+	var table Table
 
 	for i := range 4 {
 		table.Put(entry(lane(i), 1, time.Duration(i), 10), &limits)
@@ -112,7 +112,7 @@ func TestTableForgetsReplies(t *testing.T) {
 		client func(int) ClientID
 		kept   int
 	}{{lane, 2}, {once, 4}} {
-		var table ReplyCache
+		var table Table
 
 		for i := range 10 {
 			r := Request{Client: c.client(i), N: 1, Base: 1}
@@ -150,7 +150,7 @@ func TestTableForgetsReplies(t *testing.T) {
 func TestTableWindow(t *testing.T) {
 	limits := Limits{}.WithDefaults()
 
-	var table ReplyCache
+	var table Table
 
 	for i := range 1025 {
 		table.Put(entry(once(i), 1, time.Duration(i), 1), &limits)
@@ -186,7 +186,7 @@ func TestTableFinds(t *testing.T) {
 	limits := Limits{Lanes: 40, Once: 100}.WithDefaults()
 	rng := rand.New(rand.NewPCG(3, 4))
 
-	var table ReplyCache
+	var table Table
 
 	for i := range 20_000 {
 		now := time.Duration(i) * 100 * time.Millisecond
@@ -202,7 +202,7 @@ func TestTableFinds(t *testing.T) {
 		}
 
 		if table.once.clients > 0 {
-			oldest := ReplyCache{entries: table.entries}
+			oldest := Table{entries: table.entries}
 			if got, want := table.oldestOnce(), oldest.oldestOnce(); table.entries[got].At != table.entries[want].At {
 				t.Fatalf("step %d: the oldest opaque id is of %d, found one of %d", i, table.entries[want].At, table.entries[got].At)
 			}
@@ -226,7 +226,7 @@ func TestTableCounts(t *testing.T) {
 	limits := Limits{Lanes: 8, LaneReplies: 200, Once: 8, OnceReplies: 200}.WithDefaults()
 	rng := rand.New(rand.NewPCG(1, 2))
 
-	var table ReplyCache
+	var table Table
 
 	for i := range 20_000 {
 		now := time.Duration(i) * time.Second
@@ -277,7 +277,7 @@ func TestTableMovesWithItsProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	table := ReplyCache(opened)
+	table := opened
 	want := []Entry{entry(lane(1), 4, 0, 3), entry(once(2), 1, 0, 3)} // the third has expired
 	want[0].At, want[1].At = there-int64(80*time.Second), there-int64(20*time.Second)
 
@@ -301,7 +301,7 @@ func TestTableMovesWithItsProcess(t *testing.T) {
 func BenchmarkTable(b *testing.B) {
 	limits := Limits{}.WithDefaults()
 
-	var table ReplyCache
+	var table Table
 
 	for i := 0; b.Loop(); i++ {
 		e := entry(once(i), 1, time.Duration(i), 1)

@@ -55,7 +55,7 @@ func (f *tableIndex) oldestOnce(entries []Entry) int {
 }
 
 // oldestOnce returns the index of the oldest request ID. The table must have one.
-func (t *ReplyCache) oldestOnce() int {
+func (t *Table) oldestOnce() int {
 	if t.finder != nil {
 		return t.finder.oldestOnce(t.entries)
 	}
@@ -71,7 +71,7 @@ func (t *ReplyCache) oldestOnce() int {
 	return oldest
 }
 
-func (t *ReplyCache) find(c ClientID) int {
+func (t *Table) find(c ClientID) int {
 	if len(t.entries) > indexThreshold {
 		if t.finder == nil {
 			t.finder = newTableIndex(t.entries)

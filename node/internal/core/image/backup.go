@@ -46,7 +46,7 @@ func (x *Codec) ForBackup(addr segue.Address, saved Image, from Provenance) (bac
 		return p, err
 	}
 
-	ids := handoff.RequestIDsOf(table, x.Now())
+	ids := table.RequestIDs(x.Now())
 	if p.Condition == backupfile.Ended {
 		handoff.ForgetReplies(ids)
 	}

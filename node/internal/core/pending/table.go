@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/base/syncmap"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // An Outcome is one node's response to a request: a reply, a refusal or a redirect.
@@ -26,7 +27,7 @@ type Outcome struct {
 }
 
 // fill sets o from a reply, refusal or redirect effect.
-func (o *Outcome) fill(e *handoff.Effect, v *handoff.View, token func(handoff.Token) segue.Token) {
+func (o *Outcome) fill(e *handoff.Effect, v *view.View, token func(view.Token) segue.Token) {
 	*o = Outcome{Owner: v.Owner.Node, Epoch: v.Epoch}
 
 	switch e.Kind {
@@ -157,7 +158,7 @@ func (t *Table) remove(id handoff.Ticket) (w *Waiter, then func(*Outcome), ok bo
 }
 
 // Complete passes the outcome of an effect to its waiter or callback, if the request is still pending.
-func (t *Table) Complete(e *handoff.Effect, v *handoff.View, token func(handoff.Token) segue.Token) {
+func (t *Table) Complete(e *handoff.Effect, v *view.View, token func(view.Token) segue.Token) {
 	if reply := e.Reply.Body.Bytes; len(reply) > membudget.Allowance {
 		t.release(weak.Make(&reply[0]))
 	}

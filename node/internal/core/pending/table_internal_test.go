@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 // A ticket gets one outcome, unless it was dropped before.
@@ -15,8 +16,8 @@ func TestTickets(t *testing.T) {
 	t.Parallel()
 
 	owner := segue.NodeID{1}
-	view := handoff.View{Owner: handoff.Peer{Node: owner}, Epoch: 9}
-	token := func(t handoff.Token) segue.Token {
+	applied := view.View{Owner: handoff.Peer{Node: owner}, Epoch: 9}
+	token := func(t view.Token) segue.Token {
 		return segue.Token{Generation: 1, Epoch: t.Epoch, Session: t.Session}
 	}
 
@@ -28,7 +29,7 @@ func TestTickets(t *testing.T) {
 		{
 			"a reply",
 			handoff.Effect{
-				Kind: handoff.EffectReply, Token: handoff.Token{Epoch: 8, Session: 3}, Reply: handoff.Reply{Detail: "hello"},
+				Kind: handoff.EffectReply, Token: view.Token{Epoch: 8, Session: 3}, Reply: handoff.Reply{Detail: "hello"},
 			},
 			Outcome{
 				Owner: owner, Epoch: 9, Reply: handoff.Reply{Detail: "hello"},
@@ -56,7 +57,7 @@ func TestTickets(t *testing.T) {
 
 		for _, ticket := range []handoff.Ticket{id, id, gone, gone + stripes} {
 			tt.effect.Ticket = ticket
-			all.Complete(&tt.effect, &view, token)
+			all.Complete(&tt.effect, &applied, token)
 		}
 
 		if len(got) != 1 || got[0].Reply.Detail != tt.want.Reply.Detail || got[0].Token != tt.want.Token ||
@@ -101,7 +102,7 @@ func TestWaiters(t *testing.T) {
 					switch {
 					case tt.answer > 0:
 						time.AfterFunc(tt.answer, func() {
-							all.Complete(&handoff.Effect{Kind: handoff.EffectRedirect, Ticket: id}, &handoff.View{}, nil)
+							all.Complete(&handoff.Effect{Kind: handoff.EffectRedirect, Ticket: id}, &view.View{}, nil)
 						})
 					case tt.cancel:
 						time.AfterFunc(3*scanInterval, cancel)

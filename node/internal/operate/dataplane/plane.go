@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/calls/watch"
 	"github.com/segue-cluster/segue/node/internal/core/control"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -279,7 +280,7 @@ func (dp *Plane) followGeneration(t *ownership.Table) {
 }
 
 // Token is the fencing token of work done for a shard, as handlers and callers see it.
-func (dp *Plane) Token(t handoff.Token) segue.Token {
+func (dp *Plane) Token(t view.Token) segue.Token {
 	token := dp.StoreToken(t)
 	token.Generation += dp.offset.Load()
 
@@ -287,7 +288,7 @@ func (dp *Plane) Token(t handoff.Token) segue.Token {
 }
 
 // StoreToken is the fencing token of writes to the node's store.
-func (dp *Plane) StoreToken(t handoff.Token) segue.Token {
+func (dp *Plane) StoreToken(t view.Token) segue.Token {
 	return segue.Token{Generation: dp.generation.Load(), Epoch: t.Epoch, Session: t.Session}
 }
 

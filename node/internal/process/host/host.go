@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/base/throttle"
 	"github.com/segue-cluster/segue/internal/shard/byaddress"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/incident"
@@ -85,7 +86,7 @@ type Host struct {
 
 // Hooks connect a host to the components above it. They are set before the first effect.
 type Hooks struct {
-	Token        func(t handoff.Token) segue.Token   // adds the cluster's generation
+	Token        func(t view.Token) segue.Token      // adds the cluster's generation
 	OutboxReady  func(from segue.Address)            // a process has messages to deliver
 	RetryTimers  func(of segue.Address)              // a process has due timers that may have crashed a node
 	TimerDropped func()                              // a timer was dropped
@@ -170,7 +171,7 @@ func (h *Host) size(shards uint32) {
 }
 
 // Do implements [handoff.Host].
-func (h *Host) Do(list []handoff.Effect, v *handoff.View) {
+func (h *Host) Do(list []handoff.Effect, v *view.View) {
 	if first := list[0].Kind; first == handoff.EffectFreeze || first == handoff.EffectActivate {
 		h.move(list, v)
 
@@ -182,7 +183,7 @@ func (h *Host) Do(list []handoff.Effect, v *handoff.View) {
 	}
 }
 
-func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
+func (h *Host) doOne(e *handoff.Effect, v *view.View) {
 	switch e.Kind {
 	case handoff.EffectReply, handoff.EffectRefuse, handoff.EffectRedirect:
 		if e.Kind == handoff.EffectRefuse {
@@ -209,7 +210,7 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 }
 
 // turnTask returns the task of a turn. It records the turn, so that the process is scanned again and is not passivated as idle.
-func (h *Host) turnTask(p *process, e *handoff.Effect, v *handoff.View) *task {
+func (h *Host) turnTask(p *process, e *handoff.Effect, v *view.View) *task {
 	if w := &h.written[e.Shard]; !w.Load() && numbered(e) {
 		w.Store(true)
 	}
@@ -226,7 +227,7 @@ func (h *Host) turnTask(p *process, e *handoff.Effect, v *handoff.View) *task {
 }
 
 // start gives a worker one effect that is not a turn.
-func (h *Host) start(p *process, e *handoff.Effect, v *handoff.View) {
+func (h *Host) start(p *process, e *handoff.Effect, v *view.View) {
 	t := h.work.task()
 	t.to = h.peerOf(v)
 	t.add(p, e)
@@ -422,7 +423,7 @@ func (h *Host) Sweep() {
 
 // restore resumes a process from a record, or from the state that was frozen. Decoding is left to
 // its first turn, which is started at once so that its timers run.
-func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
+func (h *Host) restore(e *handoff.Effect, v *view.View) {
 	if e.Loaded {
 		h.wake(e)
 
@@ -465,7 +466,7 @@ func (h *Host) armAll(p *process) {
 }
 
 // peerOf returns the other end of the open session, or the mirror.
-func (h *Host) peerOf(v *handoff.View) handoff.Peer {
+func (h *Host) peerOf(v *view.View) handoff.Peer {
 	switch {
 	case v.Session.ID == 0:
 		return v.Mirror

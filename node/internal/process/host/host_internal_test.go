@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/shard/byaddress"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
@@ -78,7 +79,7 @@ func TestTimersOfRestoredProcesses(t *testing.T) {
 		addr := segue.Address{Kind: "alarm", Key: "a"}
 
 		now += 20 * second
-		h.restore(&handoff.Effect{Kind: handoff.EffectRestore, Process: addr, Record: sealed}, &handoff.View{})
+		h.restore(&handoff.Effect{Kind: handoff.EffectRestore, Process: addr, Record: sealed}, &view.View{})
 		h.Wait()
 
 		now += 5 * second // until it is read
@@ -177,7 +178,7 @@ func TestDropAll(t *testing.T) {
 		}
 	}
 
-	h.Do([]handoff.Effect{{Kind: handoff.EffectDrop, Shard: 1, Names: []string{"k/b"}}}, &handoff.View{})
+	h.Do([]handoff.Effect{{Kind: handoff.EffectDrop, Shard: 1, Names: []string{"k/b"}}}, &view.View{})
 
 	if left := slices.Collect(byaddress.Values(h.procs[1])); len(left) != 1 || left[0] != all[1] || h.mirrored[1] != 1 || h.procs[0].Len() != 3 {
 		t.Errorf("%d processes are left, of which %d want a mirror, and %d elsewhere, want k/b and 3", len(left), h.mirrored[1], h.procs[0].Len())

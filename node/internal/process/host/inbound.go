@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 
@@ -33,7 +34,7 @@ const (
 )
 
 // receive queues a chunk or delta. The lock of the shard is held.
-func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
+func (h *Host) receive(p *process, e *handoff.Effect, v *view.View) {
 	if p.in == nil {
 		p.in = &inbound{}
 	}

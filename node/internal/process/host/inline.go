@@ -3,6 +3,7 @@ package host
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 
@@ -27,7 +28,7 @@ func (h *Host) RequestInline(shard segue.ShardID, addr segue.Address, req *hando
 		c *pool
 	)
 
-	h.driver.RequestInline(shard, addr, req, ticket, func(e *handoff.Effect, v *handoff.View) bool {
+	h.driver.RequestInline(shard, addr, req, ticket, func(e *handoff.Effect, v *view.View) bool {
 		p, _ := h.procs[shard].Get(addr)
 		if p == nil || !p.ready() || e.Timer != "" || e.Request.Body.Name != req.Body.Name {
 			return false

@@ -4,11 +4,12 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 
 // move gives a batch of leaving or arriving processes to one worker.
-func (h *Host) move(list []handoff.Effect, v *handoff.View) {
+func (h *Host) move(list []handoff.Effect, v *view.View) {
 	t := h.work.task()
 	t.to = h.peerOf(v)
 	t.pause = v.MaxPause

@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/pending"
 )
@@ -66,7 +67,7 @@ type plane struct {
 
 	mu    sync.Mutex // guards the fields below
 	index uint64
-	views []handoff.View
+	views []view.View
 	moved uint64
 	done  chan struct{} // every shard has moved, or a session was aborted
 	why   string        // the reason for an abort
@@ -85,7 +86,7 @@ func newPlane(tb testing.TB, shards uint32, k *kind.Kind) *plane {
 		tb.Fatal(err)
 	}
 
-	p := &plane{shards: shards, keys: keys, index: 1, done: make(chan struct{}), views: make([]handoff.View, shards)}
+	p := &plane{shards: shards, keys: keys, index: 1, done: make(chan struct{}), views: make([]view.View, shards)}
 
 	registry, err := schema.NewRegistry(kind.Schemas(k)...)
 	if err != nil {
@@ -95,7 +96,7 @@ func newPlane(tb testing.TB, shards uint32, k *kind.Kind) *plane {
 	for x := range p.hosts {
 		p.peers[x] = handoff.Peer{Node: segue.NewNodeID(), Inc: segue.Incarnation(x + 1)}
 		h := New(Standalone([]*kind.Kind{k}, registry, clock.Boot(), slog.New(slog.DiscardHandler)))
-		h.Token = func(handoff.Token) segue.Token { return segue.Token{} }
+		h.Token = func(view.Token) segue.Token { return segue.Token{} }
 		h.images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
 
 		d, err := handoff.NewDriver(handoff.Config{
@@ -151,7 +152,7 @@ func (p *plane) run(tb testing.TB) {
 		stop()
 		group.Wait()
 	})
-	p.entry(func(v *handoff.View) { v.Owner, v.Epoch = p.peers[0], 1 })
+	p.entry(func(v *view.View) { v.Owner, v.Epoch = p.peers[0], 1 })
 }
 
 func (p *plane) dial(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
@@ -164,7 +165,7 @@ func (p *plane) dial(ctx context.Context, _ segue.NodeID) (net.Conn, error) {
 }
 
 // entry changes the views of some shards, of all if none are given, and tells both nodes.
-func (p *plane) entry(change func(*handoff.View), shards ...segue.ShardID) {
+func (p *plane) entry(change func(*view.View), shards ...segue.ShardID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -195,7 +196,7 @@ func (p *plane) Open(_ context.Context, s handoff.Session, shards []handoff.Shar
 	for i, e := range shards {
 		opened[i] = true
 
-		p.entry(func(v *handoff.View) { s.Index = p.index; v.Session, v.LastSession = s, s.ID }, e.Shard)
+		p.entry(func(v *view.View) { s.Index = p.index; v.Session, v.LastSession = s, s.ID }, e.Shard)
 	}
 
 	return opened, nil
@@ -208,7 +209,7 @@ func (p *plane) Commit(_ context.Context, _ segue.SessionID, shards []handoff.Sh
 	for i, t := range shards {
 		done[i] = true
 
-		p.entry(func(v *handoff.View) {
+		p.entry(func(v *view.View) {
 			v.Owner = v.Session.To
 			v.Epoch = segue.Epoch(p.index)
 			v.Session = handoff.Session{}
@@ -220,7 +221,7 @@ func (p *plane) Commit(_ context.Context, _ segue.SessionID, shards []handoff.Sh
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if p.why == "" && !slices.ContainsFunc(p.views, func(v handoff.View) bool { return v.Owner != p.peers[1] }) {
+	if p.why == "" && !slices.ContainsFunc(p.views, func(v view.View) bool { return v.Owner != p.peers[1] }) {
 		close(p.done)
 	}
 
@@ -261,7 +262,7 @@ func (*plane) ReportLoss(context.Context, handoff.Loss) error { return nil }
 func (p *plane) move(tb testing.TB, n int) {
 	tb.Helper()
 
-	p.entry(func(v *handoff.View) { v.Assigned = p.peers[1] })
+	p.entry(func(v *view.View) { v.Assigned = p.peers[1] })
 
 	select {
 	case <-p.done:

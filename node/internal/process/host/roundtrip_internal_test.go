@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 )
@@ -65,7 +66,7 @@ func deliver(h *Host, s specimen, effects ...handoff.Effect) (*Host, *process) {
 		if e.Kind == handoff.EffectActivate {
 			h.activate(h.arrived(&e), &e)
 		} else {
-			h.doOne(&e, &handoff.View{})
+			h.doOne(&e, &view.View{})
 		}
 	}
 

@@ -3,6 +3,7 @@ package host
 import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/throttle"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
@@ -53,7 +54,7 @@ func (h *Host) takeProcessor(t *task) bool {
 	slots := c.slots(awaited)
 
 	enter(slots, func() bool {
-		return proceed(func(e *handoff.Effect, v *handoff.View) {
+		return proceed(func(e *handoff.Effect, v *view.View) {
 			next := h.turnTask(h.proc(e), e, v)
 			next.slot = slots
 			h.submit(next)

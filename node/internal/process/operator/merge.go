@@ -90,7 +90,7 @@ func (m *merge) expected(savedDead []host.DeadLetter) map[host.Origin]bool {
 
 		// A sender's dead letter may have reached this process before the backup. It must not run again under its
 		// new ID.
-		if handoff.Remembers(&m.saved.ids, id) {
+		if m.saved.ids.Remembers(id) {
 			m.saved.ignore = append(m.saved.ignore, m.renew(id))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/job"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 )
@@ -79,7 +80,7 @@ func (pf *Checker) ServeStored(ctx context.Context, q *StoredRequest) (*StoredRe
 	}
 
 	for shard := range segue.ShardID(pf.Cluster.Shards()) {
-		var v handoff.View
+		var v view.View
 
 		d.Inspect(shard, func(r *handoff.Replica) { v = r.View() })
 

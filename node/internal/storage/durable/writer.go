@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/view"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -47,7 +48,7 @@ type Config struct {
 	Images     *image.Codec
 	Lifecycle  *lifecycle.State
 	Retainer   *retain.Service
-	Token      func(handoff.Token) segue.Token
+	Token      func(view.Token) segue.Token
 	Committed  func(took time.Duration, bytes int) // observes each commit
 	Repaired   func(source string)                 // counts a repair of damage
 	Requests   *peer.Client
@@ -199,7 +200,7 @@ func (w *Writer) tokenOf(write *handoff.Write) segue.Token {
 		return segue.Token{}
 	}
 
-	return w.Token(handoff.Token{Epoch: write.Epoch})
+	return w.Token(view.Token{Epoch: write.Epoch})
 }
 
 // enqueue queues one of the writer's own tasks.
