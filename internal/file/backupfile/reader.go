@@ -47,6 +47,26 @@ func ReadHeader(path string) (Header, error) {
 	return r.Header, nil
 }
 
+// Each reads a backup to its end, and calls visit, if it is not nil, for each process. It stops at the first error.
+func Each(in io.Reader, visit func(Process) error) error {
+	r, err := NewReader(in)
+	if err != nil {
+		return err
+	}
+
+	for p, err := range r.All() {
+		if err == nil && visit != nil {
+			err = visit(p)
+		}
+
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 // NewReaderWithin is like [NewReader], but reserves memory for each frame before reading it, and fails if the
 // claim is refused.
 func NewReaderWithin(in io.Reader, memory *membudget.Claim) (*Reader, error) {

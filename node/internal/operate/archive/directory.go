@@ -270,7 +270,7 @@ func (d *directory) discardIfDamaged(ctx context.Context, f *File) error {
 		}
 		defer in.Close()
 
-		return verify(in)
+		return backupfile.Each(in, nil)
 	})
 	if errors.Is(err, backupfile.ErrDamaged) {
 		d.log.ErrorContext(ctx, "deleting a damaged backup", "file", d.path(f.name()), "err", err)

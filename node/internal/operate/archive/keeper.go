@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
@@ -232,7 +233,7 @@ func (k *Keeper) fetch(ctx context.Context, from *source) error {
 		}
 		defer out.close()
 
-		if err := verify(io.TeeReader(in, out)); err != nil {
+		if err := backupfile.Each(io.TeeReader(in, out), nil); err != nil {
 			return err
 		}
 

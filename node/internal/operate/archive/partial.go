@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/file/fsync"
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
@@ -131,20 +129,4 @@ func (p *partial) close() {
 	if err := do(p.ctx, func() error { return errors.Join(p.file.Close(), p.dir.unlink(p.name)) }); err != nil {
 		p.dir.log.WarnContext(p.ctx, "failed to delete an incomplete backup", "file", p.dir.path(p.name), "err", err)
 	}
-}
-
-// verify reads a backup to its end.
-func verify(in io.Reader) error {
-	r, err := backupfile.NewReader(in)
-	if err != nil {
-		return err
-	}
-
-	for _, err := range r.All() {
-		if err != nil {
-			return err
-		}
-	}
-
-	return nil
 }

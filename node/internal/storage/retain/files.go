@@ -111,25 +111,19 @@ func (s *Service) register(path string) {
 }
 
 func (f *file) readHeader() error {
-	in, err := os.Open(f.Path)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-
-	info, err := in.Stat()
+	info, err := os.Stat(f.Path)
 	if err != nil {
 		return err
 	}
 
 	f.Bytes = info.Size()
 
-	r, err := backupfile.NewReader(in)
+	header, err := backupfile.ReadHeader(f.Path)
 	if err != nil {
 		return err
 	}
 
-	f.origin, f.Written = r.Header.Retained, r.Header.Started
+	f.origin, f.Written = header.Retained, header.Started
 	f.Shards = idsOf(f.origin.Shards)
 
 	return nil

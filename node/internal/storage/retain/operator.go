@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -220,11 +219,15 @@ func (s *Service) FetchCopy(ctx context.Context, id string, open func(backupfile
 			return a.Bytes, nil
 		})
 
-		later := func(addr segue.Address) bool {
-			return slices.Contains(next.later, segue.ShardOf(addr, s.Cluster.Shards()))
-		}
+		err := backupfile.Each(in, func(p backupfile.Process) error {
+			if seen[p.Address] || slices.Contains(next.later, segue.ShardOf(p.Address, s.Cluster.Shards())) {
+				return nil
+			}
 
-		err := merge(out, in, seen, later)
+			seen[p.Address] = true
+
+			return out.Add(p)
+		})
 
 		in.Close()
 
@@ -234,24 +237,4 @@ func (s *Service) FetchCopy(ctx context.Context, id string, open func(backupfile
 	}
 
 	return out.Close()
-}
-
-func merge(out *backupfile.Writer, in io.Reader, seen map[segue.Address]bool, later func(segue.Address) bool) error {
-	r, err := backupfile.NewReader(in)
-	if err != nil {
-		return err
-	}
-
-	for p, err := range r.All() {
-		if err == nil && !seen[p.Address] && !later(p.Address) {
-			seen[p.Address] = true
-			err = out.Add(p)
-		}
-
-		if err != nil {
-			return err
-		}
-	}
-
-	return nil
 }

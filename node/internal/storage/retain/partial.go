@@ -50,8 +50,8 @@ func (s *Service) recoverPartial() error {
 		return nil
 	}
 
-	// The file is published even if it could not be completed, because the next copy would overwrite it. Segue 0.5.0
-	// does not name its incarnation.
+	// The file is published even if it could not be completed, because the next copy would overwrite it. One that Segue
+	// 0.5.0 has left does not name its incarnation.
 	_, published := s.publish(Memory, cmp.Or(f.origin.Incarnation, f.origin.Index), count)
 	if err := errors.Join(err, published); err != nil {
 		return fmt.Errorf("complete %s: %w", f.Path, err)
