@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -14,6 +16,21 @@ func (p *plan) firstVersion() uint64 {
 	}
 
 	return 0
+}
+
+// skipComparison lets a source commit without the comparison that it has just begun. That can only delay or abort the commit, so
+// most plans leave it out: it would multiply their states, and could hide the absence of another rule.
+func skipComparison(r *Replica, out *Effects) {
+	if r.source.comparing == 0 {
+		return
+	}
+
+	*out = slices.DeleteFunc(*out, func(e Effect) bool {
+		return e.Kind == EffectSend && e.Frame.Kind == frame.KindCompare && e.Frame.Session == r.session.ID
+	})
+
+	r.source.comparing = 0
+	r.propose(out)
 }
 
 func (w *world) ownComparisons(x int) {

@@ -119,6 +119,7 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 
 	w.rep[x] = r
 	f(r, Moment{Lease: true}, &out)
+	skipComparison(r, &out)
 	w.plan.mutate.apply(r, &out)
 
 	if r.cfg.Storage != nil {

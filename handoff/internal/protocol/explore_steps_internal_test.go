@@ -15,6 +15,10 @@ import (
 
 // do carries out the effects of a replica, as the host and the drivers would.
 func (w *world) do(x int, shard segue.ShardID, effects Effects) {
+	if !w.plan.compares {
+		skipComparison(w.shard(x, shard), &effects)
+	}
+
 	w.plan.mutate.apply(w.shard(x, shard), &effects)
 
 	if w.plan.storage != ownership.StorageNone {

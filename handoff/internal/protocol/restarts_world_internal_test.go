@@ -261,6 +261,7 @@ func (s *site) on(x int, id segue.ShardID, event func(r *Replica, at Moment, out
 	r := cloneReplica(s.nodes[x].replicas[id])
 	s.nodes[x].replicas[id] = r
 	event(r, s.nodes[x].moment(), &out)
+	skipComparison(r, &out)
 
 	for i := 0; ; i++ {
 		s.store(x, r.TakeWrites())
