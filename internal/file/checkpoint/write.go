@@ -136,7 +136,7 @@ func (w *writer) shard(s Shard) {
 		}
 	}
 
-	// Idle times and then the coverage follow the last process, where older versions of Segue stop reading.
+	// Idle times and then the coverage follow the last process. The files of older versions of Segue end before them.
 	if s.Coverage != nil || slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Idle > 0 }) {
 		for i := range s.Processes {
 			w.number(uint64(max(s.Processes[i].Idle, 0)))

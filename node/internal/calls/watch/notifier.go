@@ -81,7 +81,7 @@ func (h *notifier) flush(ctx context.Context, to segue.NodeID, list []notice) {
 		case err == nil:
 			list = list[len(part):]
 		case !router.Retryable(err):
-			list = nil // the node's version of Segue does not support notices
+			list = nil
 		default:
 			clock.Pause(limited, router.MaxBackoff)
 		}

@@ -24,7 +24,7 @@ import (
 const (
 	minQueryInterval = 10 * time.Millisecond  // minimum time between two queries
 	maxQueryInterval = 30 * time.Second       // a query is repeated after this time even without a notification
-	watchPoll        = time.Second            // polling interval if the owner does not support notifications
+	watchPoll        = time.Second            // polling interval while the owner refuses to report the version
 	memoryPause      = 500 * time.Millisecond // delay after a query or a delivery for which there was no memory
 	maxMemoryJitter  = 4 * time.Second        // spreads the repetitions of refused queries
 
@@ -302,7 +302,7 @@ func (w *Subscription) await(ctx context.Context) {
 	for waits := true; waits && ctx.Err() == nil; {
 		var err error
 		waits, err = w.unchanged(ctx)
-		if !first && err != nil && !router.Retryable(err) { // the owner's version of Segue does not support notifications
+		if !first && err != nil && !router.Retryable(err) {
 			select {
 			case <-time.After(watchPoll):
 			case <-w.hurry:

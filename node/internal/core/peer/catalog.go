@@ -33,7 +33,7 @@ type Catalog struct {
 	Release string `msgpack:"r"`
 	// Heads has the version of each message by [MessageName], 0 for one without content.
 	Heads map[string]schema.Version `msgpack:"h"`
-	// Options has an entry for each kind. It is sent as [ExtOptions], because released nodes refuse a request whose catalog has it.
+	// Options has an entry for each kind. It is sent as [ExtOptions], because a request that has a catalog is decoded strictly.
 	Options map[string]kind.Options `msgpack:"-"`
 }
 

@@ -39,9 +39,7 @@ func (c *Contracts) Introduced(id segue.NodeID, entries map[string][]byte) {
 		return
 	}
 
-	if wire.UnmarshalOpen(entries[ExtSteps], &steps, codec.Limits()) == nil && steps == nil {
-		steps = contract.Steps{}
-	}
+	_ = wire.UnmarshalOpen(entries[ExtSteps], &steps, codec.Limits()) // after an error they stay unknown
 
 	theirs := contract.New(catalog.Release, catalog.Heads, manifests, steps)
 	c.others.Store(id, &Offer{Contract: theirs, Lacks: c.Own.Beyond(theirs), Exceeds: theirs.Beyond(c.Own)})

@@ -151,7 +151,7 @@ func (b *Backend) describe(ctx context.Context, process segue.Address, query *op
 	q.Body = handoff.Body{Name: handoff.MessageDescribe, Codec: handoff.CodecMsgpack, Bytes: body}
 
 	if err := b.Router.Call(ctx, q); err != nil {
-		return nil, b.explainRepair(process, err)
+		return nil, explainRepair(err)
 	}
 
 	return operator.DecodeDescription(q.Outcome.Reply.Body.Bytes)
@@ -165,7 +165,7 @@ func (b *Backend) repair(ctx context.Context, process segue.Address, r *operator
 	}
 
 	if _, err := b.Router.Write(ctx, process, handoff.MessageRepair, body); err != nil {
-		return b.explainRepair(process, err)
+		return explainRepair(err)
 	}
 
 	if at, _ := b.Place(process); at.Quarantine == nil {
@@ -179,19 +179,9 @@ func (b *Backend) repair(ctx context.Context, process segue.Address, r *operator
 	return nil
 }
 
-// explainRepair adds advice to the error of a describe or repair request. An owner whose version of Segue lacks
-// these requests treats them as ordinary messages of the kind. It is recognized by errors, such as
-// ErrUnknownMessage, that a newer owner never returns for them.
-func (b *Backend) explainRepair(process segue.Address, err error) error {
-	switch {
-	case errors.Is(err, segue.ErrOutcomeUnknown):
-	case errors.Is(err, segue.ErrUnknownMessage), errors.Is(err, segue.ErrPoisoned), errors.Is(err, segue.ErrKindNotServed):
-		at, _ := b.Place(process)
-
-		return fmt.Errorf("%s is on node %s, whose version of Segue cannot inspect or repair processes; "+
-			"roll out a release with a newer one first: %w",
-			process, at.Owner.Owner, segue.ErrRefused)
-	case errors.Is(err, segue.ErrProcessLost):
+// explainRepair adds advice to the error of a describe or repair request.
+func explainRepair(err error) error {
+	if errors.Is(err, segue.ErrProcessLost) && !errors.Is(err, segue.ErrOutcomeUnknown) {
 		return fmt.Errorf(`%w; "segue restore" or "segue processes reset" recreates it`, err)
 	}
 

@@ -69,13 +69,6 @@ func (p *Peers) Refusal(t *ownership.Table, from, to *ownership.Member) error {
 			"or leave it with segue backup and segue restore", to.Name, from.Name)
 	}
 
-	for _, m := range [...]*ownership.Member{from, to} {
-		if policy := p.of(m.Node); policy != nil && !policy.Migrates {
-			return fmt.Errorf("%s runs a version of Segue that cannot change the type of store; "+
-				"roll out this version with the same store first", m.Name)
-		}
-	}
-
 	return nil
 }
 

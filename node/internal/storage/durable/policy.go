@@ -19,7 +19,9 @@ type Policy struct {
 	Storage ownership.Storage             `msgpack:"s"`
 	Kinds   map[string]handoff.Durability `msgpack:"k"` // the level of each kind that the node serves
 	Bound   time.Duration                 `msgpack:"b"`
-	// Migrates is set if the node exchanges shards with nodes that have the other type of store.
+	// Migrates is always set.
+	//
+	// Kept for 0.7.0: without it, that release refuses to exchange shards with a node that has the other type of store.
 	Migrates bool `msgpack:"m,omitempty"`
 	// Passive has the kinds whose passive processes the node hands over, and takes, without their state.
 	Passive map[string]Schema `msgpack:"p,omitempty"`

@@ -158,7 +158,7 @@ func (w *Writer) signsOf(ctx context.Context, id [16]byte, incarnations []segue.
 	return all, nil
 }
 
-// signOf returns an incarnation's heartbeat and its [position]. Only the latter shows that a node of Segue 0.6.0 or earlier runs.
+// signOf returns an incarnation's heartbeat and its [position]. A former cluster of Segue 0.6.0 or earlier stores only the latter.
 func (w *Writer) signOf(ctx context.Context, id [16]byte, inc segue.Incarnation) (string, error) {
 	signature := signatureOf(id, inc)
 	positions := store.Query{Prefix: append([]byte{classPosition}, signature...), KeysOnly: true}
