@@ -66,7 +66,7 @@ type Difference struct {
 	Processes uint64           `json:"processes"`
 	Keys      []string         `json:"keys,omitempty"` // keys of up to three of these processes
 	// Panic is set if the handler panics only on the new release. Field is then "error". A panic can be neither declared nor
-	// accepted. An owner that runs Segue 0.5.0 or earlier reports it as any other error.
+	// accepted.
 	Panic bool `json:"panic,omitempty"`
 	// Example is set only if [RehearsalRequest].Values was set, and never in a ledger.
 	Example *DifferenceExample `json:"example,omitempty"`

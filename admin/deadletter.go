@@ -40,7 +40,7 @@ type DeadLetters struct {
 	Letters []DeadLetter `json:"letters"`
 	More    bool         `json:"more"`   // the listing was truncated
 	Errors  []string     `json:"errors"` // one for each node or process that could not be queried
-	// Waiting lists messages that are still being retried. Nodes that run Segue 0.2.0 do not report theirs.
+	// Waiting lists messages that are still being retried.
 	Waiting []WaitingMessages `json:"waiting,omitempty"`
 	// Next is the cursor to pass to [Client.FindDeadLetters] for the next page, or empty on the last page. Only
 	// the first page has Waiting.

@@ -118,8 +118,6 @@ func (c *Client) Events(ctx context.Context, filter EventFilter, f func(Event) e
 			return fmt.Errorf("%w at %s: failed to decode an event: %w", ErrUnreachable, c.name, err)
 		}
 
-		redact(&e)
-
 		if err := f(e); err != nil {
 			return err
 		}

@@ -3,7 +3,7 @@ package admin
 // Measurements compare the two releases of a rollout. They stop changing when its bake ends or it turns back.
 type Measurements struct {
 	// EntryPoints lists up to 512 handlers, routes, RPC methods and requests of live pages, those that fail a gate first. It is
-	// empty without an errors or latency gate, and if a node of Segue 0.5.0 evaluates the gates.
+	// empty without an errors or latency gate.
 	EntryPoints []EntryPoint `json:"entry_points,omitempty"`
 	// Coverage says how many entry points were judged, as in "2 of 4 handlers, 3 of 8 routes".
 	Coverage string `json:"coverage,omitempty"`
@@ -82,6 +82,6 @@ type ResourceUsage struct {
 	CallsPerSecond  float64 `json:"calls_per_second"` // HTTP requests, and turns other than timers
 	TimersPerSecond float64 `json:"timers_per_second"`
 
-	// FileDescriptors is nil if a node reports none, as with Segue 0.5.0.
+	// FileDescriptors is nil if a node reports none.
 	FileDescriptors *uint64 `json:"file_descriptors,omitempty"`
 }

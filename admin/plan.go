@@ -24,8 +24,7 @@ type Plan struct {
 	// Sample is a rehearsal of some processes that estimates sizes and pauses, or nil if the rollout
 	// would be refused. Processes that fail in it would be quarantined.
 	Sample *Rehearsal `json:"sample"`
-	// Forecast is nil if the rollout would be refused, or if a node did not supply measurements. Nodes that run
-	// Segue 0.2.0 never do.
+	// Forecast is nil if the rollout would be refused, or if a node did not supply measurements.
 	Forecast *Forecast `json:"forecast,omitempty"`
 	// Order is nil if shards and clients would move together.
 	Order *Order `json:"order,omitempty"`

@@ -12,8 +12,8 @@ type RecoverRequest struct {
 	// Lost are the permanently lost nodes, by name or ID. If it is empty, the request only reports the current
 	// state.
 	Lost []string `json:"lost,omitempty"`
-	// Force proceeds even if the survivor with the most recent Raft log runs Segue 0.1.0, which cannot lead a
-	// recovery while running. That node then exits and loses its unmirrored state.
+	// Force proceeds even if the survivor with the most recent Raft log cannot lead a recovery while running.
+	// That node then exits and loses its unmirrored state.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -38,7 +38,7 @@ type Rehearsal struct {
 	// Unseen describes the processes that were skipped because a turn outlasted the wait for them.
 	Unseen []string `json:"unseen,omitempty"`
 	// Answers compares the behavior of the releases. It does not affect Result. It is nil in
-	// progress reports, in the sample of a plan, and from a node too old to compare.
+	// progress reports and in the sample of a plan.
 	Answers *Answers `json:"answers,omitempty"`
 }
 

@@ -153,12 +153,6 @@ func (c *Client) read(resp *http.Response, answer []byte, out any) error {
 		}
 
 		return &ProblemError{Problem: p.withVersionHint()}
-	case resp.StatusCode == http.StatusTemporaryRedirect && resp.Header.Get("Location") == resp.Request.URL.Path+"/":
-		// An older node that lacks the route /v1/processes/OPERATION matches it against
-		// /v1/processes/{kind}/{key...}, and redirects to the same path with a trailing slash.
-		p := Problem{Status: http.StatusNotFound, Code: apiwire.CodeNoPath, Detail: "unknown path " + resp.Request.URL.Path}
-
-		return &ProblemError{Problem: p.withVersionHint()}
 	case resp.StatusCode == http.StatusBadRequest && bytes.Contains(answer, []byte("HTTP request to an HTTPS server")):
 		return fmt.Errorf("%w at %s: the server uses TLS; prefix the address with https://", ErrUnreachable, c.name)
 	case err != nil || mediaType != "application/json" || resp.StatusCode/100 != 2:
@@ -169,8 +163,6 @@ func (c *Client) read(resp *http.Response, answer []byte, out any) error {
 	if err := json.Unmarshal(answer, out); err != nil {
 		return fmt.Errorf("%w at %s: failed to decode the response: %w", ErrUnreachable, c.name, err)
 	}
-
-	redact(out)
 
 	return nil
 }

@@ -86,13 +86,13 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 
 	q := url.Values{"park_unreadable": {strconv.FormatBool(o.ParkUnreadable)}}
 
-	if o.Timers != "" && o.Timers != TimersResume { // sent only if needed, because older servers refuse the unknown parameter
+	if o.Timers != "" {
 		q.Set("timers", string(o.Timers))
 	}
 
 	if o.Select != nil {
 		o.Select.addTo(q)
-	} else if len(backup.Losses) > 0 { // sent only if needed, because older servers refuse the unknown parameter
+	} else {
 		q.Set("accept_losses", strconv.FormatBool(o.AcceptLosses))
 	}
 

@@ -36,7 +36,7 @@ type PartialRestore struct {
 	// compared with the copy. To replace one, select its key without a scope.
 	Conflicts RestoredProcesses `json:"conflicts,omitzero"`
 	// Reverted are those of the replaced processes that lose later writes: their state differs from the backup, or cannot be compared.
-	// It is counted before the restore, and is absent from nodes of Segue 0.6.0.
+	// It is counted before the restore.
 	Reverted *RestoredProcesses `json:"reverted,omitempty"`
 	Removed  RestoredProcesses  `json:"removed,omitzero"` // created since the backup
 	// Undo is the ID of the [KeptBackup] with the changed processes from just before the restore. To undo the restore, restore all

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strconv"
 	"time"
@@ -328,19 +327,9 @@ func (c *Client) PauseRollout(ctx context.Context, revision segue.Revision, r Pa
 }
 
 // ResumeRollout continues a rollout that is paused or waiting between stages. Revision 0 means the latest. It is
-// idempotent for a given RequestID, which nodes too old to know [StartRequest.StageMS] do not support. If a node
-// is too old to accept Actor and no Reason is given, the request is repeated without Actor.
+// idempotent for a given RequestID.
 func (c *Client) ResumeRollout(ctx context.Context, revision segue.Revision, r ResumeRequest) (Rollout, error) {
-	path := "/v1/rollouts/" + revisionRef(revision) + "/resume"
-
-	ro, err := fetch[Rollout](ctx, c, http.MethodPost, path, r)
-	if p, ok := errors.AsType[*ProblemError](err); ok && r.Actor != "" && r.Reason == "" && p.Problem.unknownField() {
-		r.Actor = ""
-
-		return fetch[Rollout](ctx, c, http.MethodPost, path, r)
-	}
-
-	return ro, err
+	return fetch[Rollout](ctx, c, http.MethodPost, "/v1/rollouts/"+revisionRef(revision)+"/resume", r)
 }
 
 func revisionRef(r segue.Revision) string {

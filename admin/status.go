@@ -26,8 +26,7 @@ type Status struct {
 
 	Health  HealthWord `json:"health"`
 	Reasons []string   `json:"reasons"` // why it is not healthy, the worst first
-	// Next suggests a command for the operator to run for each entry of Reasons, or "" where none helps. Nodes of
-	// older versions leave it out.
+	// Next suggests a command for the operator to run for each entry of Reasons, or "" where none helps.
 	Next []string `json:"next,omitempty"`
 
 	Leader string `json:"leader"` // name, "" if there is none
@@ -48,8 +47,7 @@ type Status struct {
 	// Unmirrored counts the processes that are configured to have a mirror but lack one, because quarantined
 	// processes are not mirrored.
 	Unmirrored int `json:"unmirrored,omitempty"`
-	// Trouble counts the faults of single processes, such as poisoned ones. It is up to 15 s old, and omits the
-	// processes on nodes of older versions.
+	// Trouble counts the faults of single processes, such as poisoned ones. It is up to 15 s old.
 	Trouble TroubleCounts `json:"trouble,omitzero"`
 	// Store is absent if the cluster formed without durability.
 	Store *StoreOrigin `json:"store,omitempty"`
@@ -87,7 +85,7 @@ type Release struct {
 	Shards  int     `json:"shards"`
 	Share   float64 `json:"share"` // of all shards, 0 to 1
 
-	Standing  Standing `json:"standing,omitempty"`   // empty before Segue 0.7.0
+	Standing  Standing `json:"standing,omitempty"`   // empty if no node of the release hosts kinds
 	DecidedBy string   `json:"decided_by,omitempty"` // why the release has its standing
 }
 

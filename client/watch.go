@@ -158,8 +158,8 @@ func (w *watcher) follow(ctx context.Context, gateway string) (answered bool, f 
 	defer resp.Body.Close()
 
 	beat, err := time.ParseDuration(resp.Header.Get(apiwire.HeaderHeartbeat))
-	if err != nil || beat <= 0 { // an older gateway does not send the header
-		beat = apiwire.EventBeat
+	if err != nil || beat <= 0 {
+		beat = apiwire.WatchBeat
 	}
 
 	silence.Reset(missedBeats * beat)

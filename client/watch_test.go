@@ -238,7 +238,7 @@ func scriptedStream(t *testing.T, heartbeat, events string, end error) *client.C
 }
 
 func TestWatchReportsASilentGateway(t *testing.T) {
-	for heartbeat, limit := range map[string]time.Duration{"5s": 10 * time.Second, "": 30 * time.Second} {
+	for heartbeat, limit := range map[string]time.Duration{"5s": 10 * time.Second, "15s": 30 * time.Second, "": 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			tr := record(quote.Watch(t.Context(), scriptedStream(t, heartbeat, "data: {\"Cents\":1}\n\ndata: {\"Cen", nil), "a", struct{}{}))
 

@@ -46,7 +46,6 @@ type RolloutPolicy struct {
 	Bake time.Duration
 
 	// Resources adds the gate "resources", unless Gates lists it, disables all gates or has the maximum of eight.
-	// Segue 0.4.0 refuses that gate but ignores this setting's variable, so one environment suits both versions.
 	Resources bool
 
 	// RequireData makes the rollout wait before its last stage until the gates have judged a handler or route, or an operator

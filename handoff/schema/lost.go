@@ -34,7 +34,7 @@ type lost struct {
 }
 
 // digest hashes an encoded value, and returns 0 for an absent one. It is part of the wire format. It ignores time
-// zones, so that guards still match after the state has been on a node of Segue 0.1.0, which has only UTC times.
+// zones, so that guards still match in state that Segue 0.1.0 has stored, which has only UTC times.
 func digest(b []byte) uint64 {
 	if len(b) == 0 {
 		return 0

@@ -173,28 +173,6 @@ func TestClientOfFormerVersion(t *testing.T) {
 	}
 }
 
-// Such a node still lets a rollout go on, unless it would have to note the reason.
-func TestClientResumesAtFormerVersion(t *testing.T) {
-	t.Parallel()
-
-	b := example()
-	b.Edit(func(c *apitest.Cluster) { c.Rollouts[0].Phase = admin.Baking })
-
-	handler := httpapi.Admin(b, httpapi.Options{})
-	c := client(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = "/v1/rollouts/2/finalize" // knows no fields at all
-		handler.ServeHTTP(w, r)
-	}), "")
-
-	if _, err := c.ResumeRollout(t.Context(), 2, admin.ResumeRequest{Actor: "ann", Reason: "looks good"}); !errors.Is(err, segue.ErrBadRequest) {
-		t.Errorf("ResumeRollout() with a reason = %v, want %v", err, segue.ErrBadRequest)
-	}
-
-	if _, err := c.ResumeRollout(t.Context(), 2, admin.ResumeRequest{Actor: "ann"}); err != nil {
-		t.Errorf("ResumeRollout() = %v, want it to do without the actor", err)
-	}
-}
-
 func TestClientStrangeServers(t *testing.T) {
 	t.Parallel()
 

@@ -76,8 +76,7 @@ func probe(name string, checks func() []Check) http.Handler {
 
 var failedCheck = regexp.MustCompile(`(?m)^\[-\](\S+) (failed|pending): (.*)$`)
 
-// FailedChecks parses the text of a probe's response and returns the checks that did not pass. Nodes before Segue 0.5.0
-// report no check as pending.
+// FailedChecks parses the text of a probe's response and returns the checks that did not pass.
 func FailedChecks(text string) []Check {
 	var checks []Check
 	for _, m := range failedCheck.FindAllStringSubmatch(text, -1) {

@@ -35,7 +35,7 @@ type Report struct {
 	// Problems holds the error of each invalid schema definition, by schema name. Such a schema is reported
 	// without its steps.
 	Problems map[string]string `json:"problems"`
-	// Refusal says why a node would refuse the service's kinds, apart from Problems. Segue 0.5.0 and earlier report none.
+	// Refusal says why a node would refuse the service's kinds, apart from Problems.
 	Refusal string `json:"refusal,omitempty"`
 }
 
@@ -48,7 +48,7 @@ type Refused interface{ Refusal() error }
 // Handled is the schema of a state, as node.Schemas returns it. It lists the original names of the kind's handlers.
 type Handled interface{ Handlers() []string }
 
-// HandlerLine begins the line of a handler in state.lock. Segue 0.6.0 and earlier read it as a comment.
+// HandlerLine begins the line of a handler in state.lock.
 const HandlerLine = "# handler "
 
 // A Schema is one state, message or reply.

@@ -49,7 +49,6 @@ const TypeSSE = "text/event-stream"
 const EventBeat = 15 * time.Second
 
 // WatchBeat is the heartbeat interval of a watch (a subscription to a query) and of a process's event stream.
-// Nodes of Segue 0.2.0 and earlier do not announce it in [HeaderHeartbeat].
 const WatchBeat = 5 * time.Second
 
 // HeaderHeartbeat announces the heartbeat interval of a watch, as a Go duration.

@@ -24,7 +24,7 @@ func (f *File) parseHandler(text string) {
 		verb, release string
 	)
 
-	// The line is a comment to Segue 0.6.0 and earlier, so a malformed one stays a comment.
+	// In a lock of Segue 0.6.0 or earlier such a line is a comment, so a malformed one stays a comment.
 	if n, _ := fmt.Sscanf(text, "%q %s in %s", &h.name, &verb, &release); n == 0 {
 		return
 	}

@@ -154,8 +154,6 @@ func (d *demonstration) run(ctx context.Context) error {
 		return err
 	}
 
-	d.traffic.detectGrants(ctx)
-
 	var wg sync.WaitGroup
 	defer wg.Wait()
 

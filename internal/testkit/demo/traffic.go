@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/histogram"
 	"github.com/segue-cluster/segue/internal/testkit/gauge"
 )
@@ -42,12 +41,11 @@ const (
 
 // traffic generates the load of a demonstration and records its outcomes.
 type traffic struct {
-	calls       *caller
-	campaigns   []*campaign
-	ids         atomic.Uint64 // last request ID
-	sent        atomic.Uint64
-	failed      atomic.Uint64
-	lacksGrants bool // the old release lacks the message "grant"; set before the traffic starts
+	calls     *caller
+	campaigns []*campaign
+	ids       atomic.Uint64 // last request ID
+	sent      atomic.Uint64
+	failed    atomic.Uint64
 	// maxBacklog, if set, is the delay after which an overdue request is skipped.
 	maxBacklog time.Duration
 
@@ -92,7 +90,7 @@ func (t *traffic) request(ctx context.Context, at time.Time) {
 		err = t.read(ctx, c)
 	case rand.IntN(offerEvery) == 0:
 		err = t.offer(ctx, c)
-	case !t.lacksGrants && rand.IntN(grantEvery) == 0:
+	case rand.IntN(grantEvery) == 0:
 		err = t.grant(ctx, c, t.any())
 	default:
 		err = t.donate(ctx, c)
@@ -188,14 +186,6 @@ func (t *traffic) donate(ctx context.Context, c *campaign) error {
 	c.settle(&c.donations, m.ID, err == nil)
 
 	return t.done(err)
-}
-
-// detectGrants detects whether the old release supports grants. [Config.Programs] may hold an older version of the example
-// that does not.
-func (t *traffic) detectGrants(ctx context.Context) {
-	// A release that supports grants rejects this one for its missing ID, so no state changes.
-	_, err := t.calls.call(ctx, t.campaigns[0].key, "grant", t.requestID(), grantMessage{}, &struct{}{})
-	t.lacksGrants = errors.Is(err, segue.ErrUnknownMessage)
 }
 
 // grant has a campaign send a donation to another one.

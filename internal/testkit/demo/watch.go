@@ -31,11 +31,10 @@ type watchers struct {
 
 // A watcher is the client that watches one campaign.
 type watcher struct {
-	key         string
-	newest      atomic.Uint64 // number of donations in the latest update
-	changes     atomic.Uint64
-	back        atomic.Uint64 // updates with fewer donations than the previous update
-	unsupported atomic.Bool   // the nodes run an older Segue without watches
+	key     string
+	newest  atomic.Uint64 // number of donations in the latest update
+	changes atomic.Uint64
+	back    atomic.Uint64 // updates with fewer donations than the previous update
 }
 
 func newWatchers(t *traffic) *watchers {
@@ -53,7 +52,7 @@ func (w *watchers) run(ctx context.Context) {
 
 	for _, x := range w.all {
 		wg.Go(func() {
-			for !x.unsupported.Load() && ctx.Err() == nil {
+			for ctx.Err() == nil {
 				x.watch(ctx, w.calls)
 				clock.Pause(ctx, watchAgain)
 			}
@@ -80,10 +79,6 @@ func (x *watcher) watch(ctx context.Context, calls *caller) {
 	}
 	defer resp.Body.Close()
 
-	if resp.StatusCode == http.StatusMethodNotAllowed {
-		x.unsupported.Store(true)
-	}
-
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		var now total
 
@@ -107,10 +102,6 @@ func (w *watchers) judge(ctx context.Context) (Watchers, error) {
 	late := time.Now().Add(seenWithin)
 
 	for _, x := range w.all {
-		if x.unsupported.Load() {
-			continue
-		}
-
 		var has total
 		if _, err := w.calls.call(ctx, x.key, "total", "", nil, &has); err != nil {
 			return sum, fmt.Errorf("read the state that a watcher should see: %w", err)

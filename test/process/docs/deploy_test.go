@@ -211,14 +211,3 @@ func TestAlerts(t *testing.T) {
 		}
 	}
 }
-
-// An image with Segue 0.4.0 exits on an unknown gate. To allow a rollback to it, the shipped files list only gates that it knows.
-func TestShippedGatesSuitThePreviousVersion(t *testing.T) {
-	for _, name := range []string{"deploy/helm/segue/values.yaml", "deploy/swarm/stack.yml", "deploy/systemd/donation@.service", "docker-compose.yml"} {
-		for _, want := range []string{`rollout.gates\W+answers, ?errors, ?latency\W?$`, `rollout.resources\W+true`} {
-			if !regexp.MustCompile("(?im)" + want).MatchString(read(t, name)) {
-				t.Errorf("%s has no line that matches %s", name, want)
-			}
-		}
-	}
-}

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// releasedCitations are the pages and headings that the binaries, alerts and dashboards of released versions print.
-const releasedCitations = `docs/operations.md docs/schema.md docs/guides/deploy.md docs/guides/evolve-state.md
-docs/guides/persist.md#mirrors docs/guides/roll-out.md#pacing docs/runbooks/rollouts.md
+// releasedCitations are the pages and headings that the binaries, alerts and dashboards of the previous release print.
+const releasedCitations = `docs/guides/deploy.md docs/guides/evolve-state.md
+docs/guides/persist.md#mirrors docs/guides/roll-out.md#pacing docs/runbooks/rollouts.md docs/runbooks/cluster.md#a-backup-failed
 docs/runbooks/cluster.md#a-checkpoint-would-fail docs/runbooks/cluster.md#a-disk-is-full docs/runbooks/cluster.md#a-node-is-down
 docs/runbooks/cluster.md#a-node-disk-or-link-is-slow docs/runbooks/cluster.md#there-is-no-leader
 docs/runbooks/processes.md#a-handler-crashes-its-node docs/runbooks/processes.md#a-handler-does-not-return

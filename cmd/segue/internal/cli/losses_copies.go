@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -44,7 +43,7 @@ func (a *app) copiesToShow(ctx context.Context, c *admin.Client) admin.Copies {
 	}
 
 	all, err := c.Copies(ctx)
-	if err != nil && !errors.Is(err, segue.ErrUnsupported) {
+	if err != nil {
 		a.Notef("failed to list retained copies: %v", err)
 	}
 

@@ -113,7 +113,7 @@ func (a *app) memberTable(members []admin.Member) *render.Table {
 		t.Columns = append(t.Columns, render.Column{Name: "ZONE"}, render.Column{Name: "MACHINE"})
 	}
 
-	judged := slices.ContainsFunc(members, func(m admin.Member) bool { return m.Standing != "" }) // not under Segue 0.6.0
+	judged := slices.ContainsFunc(members, func(m admin.Member) bool { return m.Standing != "" }) // only hosts have a standing
 	if judged {
 		t.Columns = append(t.Columns, render.Column{Name: "STANDING"})
 	}

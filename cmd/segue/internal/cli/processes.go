@@ -270,7 +270,7 @@ func checkCondition(ctx context.Context, c *admin.Client, addr segue.Address) er
 	d, undescribed := c.GetProcess(ctx, addr)
 
 	switch {
-	case d.Condition == admin.ConditionParked, wiretext.IsParked(err.Error()): // older versions of Segue describe no process
+	case d.Condition == admin.ConditionParked, wiretext.IsParked(err.Error()): // the description may have failed
 		return refuseParked(addr)
 	case !errors.Is(err, segue.ErrPoisoned) && (undescribed != nil || d.Condition == admin.ConditionLive):
 		return &exitError{

@@ -53,7 +53,7 @@ func newRaftRecover(a *app) *cobra.Command {
 	a.pathVar(cmd.Flags(), &f.dir, "data-dir", "", "data directory of a stopped survivor (default: recover through the admin API)")
 	cmd.Flags().StringSliceVar(&f.lost, "lost", nil, "permanently lost voters, by name or ID")
 	cmd.Flags().BoolVar(&f.force, "force", false,
-		"proceed even if a survivor with Segue 0.1.0 would exit or, with --data-dir, a lost voter's address responds")
+		"proceed even if a survivor would exit or, with --data-dir, a lost voter's address responds")
 
 	return cmd
 }

@@ -125,7 +125,7 @@ func stageWords(ro admin.RolloutSummary) string {
 		ro.Share.At, ro.Share.Total)
 }
 
-// standingOf returns the end of a release's line. Segue 0.6.0 reports no standing.
+// standingOf returns the end of a release's line.
 func standingOf(r *admin.Release) string {
 	if r.Standing == "" {
 		return ""

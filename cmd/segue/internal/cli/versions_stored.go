@@ -34,7 +34,7 @@ func newVersionsStored(a *app) *cobra.Command {
 }
 
 // storedSection returns the last section of "segue versions": the counts of stored processes by schema version. An
-// error becomes a note in the text, because nodes before Segue 0.4.0 do not provide these counts.
+// error becomes a note in the text, so that the other sections are still shown.
 func (a *app) storedSection(ctx context.Context, c *admin.Client) string {
 	s, err := c.StoredVersions(ctx)
 	if err != nil {

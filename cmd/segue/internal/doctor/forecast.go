@@ -20,7 +20,7 @@ func ForecastText(f admin.LossForecast, out *render.Printer) string {
 
 	lines := []string{t.Text(out)}
 	if len(t.Rows) == 0 {
-		lines[0] = "the losses in a failure are unknown: no node reported a kind, which needs Segue 0.5.0 or later\n"
+		lines[0] = "the losses in a failure are unknown: no node reported a kind\n"
 	}
 
 	for _, why := range f.Errors {
