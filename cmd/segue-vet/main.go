@@ -7,7 +7,7 @@ package main
 import (
 	"golang.org/x/tools/go/analysis/unitchecker"
 
-	"github.com/segue-cluster/segue/handoff/schema/vet"
+	"github.com/segue-cluster/segue/internal/schema/vet"
 )
 
 func main() { unitchecker.Main(vet.Analyzer) }

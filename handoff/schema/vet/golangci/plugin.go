@@ -1,11 +1,11 @@
-// Package golangci makes the analyzer of package vet a linter of golangci-lint.
+// Package golangci makes the analyzer of segue-vet a linter of golangci-lint.
 // List it in .custom-gcl.yml, and build golangci-lint with "golangci-lint custom":
 //
 //	version: v2.16.0
 //	plugins:
 //	  - module: github.com/segue-cluster/segue
 //	    import: github.com/segue-cluster/segue/handoff/schema/vet/golangci
-//	    version: v0.3.0
+//	    version: v0.8.0
 //
 // Then enable it in .golangci.yml:
 //
@@ -22,7 +22,7 @@ import (
 	"github.com/golangci/plugin-module-register/register"
 	"golang.org/x/tools/go/analysis"
 
-	"github.com/segue-cluster/segue/handoff/schema/vet"
+	"github.com/segue-cluster/segue/internal/schema/vet"
 )
 
 func init() { //nolint:gochecknoinits // golangci-lint plugins must register in init

@@ -6,9 +6,9 @@ import (
 	"github.com/golangci/plugin-module-register/register"
 	"golang.org/x/tools/go/analysis/analysistest"
 
-	"github.com/segue-cluster/segue/handoff/schema/vet"
 	_ "github.com/segue-cluster/segue/handoff/schema/vet/golangci"
-	"github.com/segue-cluster/segue/handoff/schema/vet/testdata/src/states"
+	"github.com/segue-cluster/segue/internal/schema/vet"
+	"github.com/segue-cluster/segue/internal/schema/vet/testdata/src/states"
 )
 
 func TestAnalyzer(t *testing.T) {

@@ -7,7 +7,7 @@
 //	go mod edit -tool github.com/segue-cluster/segue/cmd/segue-vet && go mod tidy
 //	go vet -vettool="$(go tool -n segue-vet)" ./...
 //
-// It is also available as a golangci-lint plugin; see the subpackage golangci.
+// It is also available as a golangci-lint plugin; see handoff/schema/vet/golangci.
 //
 // # Guarantees
 //

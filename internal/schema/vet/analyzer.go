@@ -14,7 +14,7 @@ const module = "github.com/segue-cluster/segue/"
 var Analyzer = &analysis.Analyzer{
 	Name: "seguestate",
 	Doc:  "report fields of states, messages and replies that cannot be encoded for a handoff",
-	URL:  "https://pkg.go.dev/" + module + "handoff/schema/vet",
+	URL:  "https://pkg.go.dev/" + module + "cmd/segue-vet",
 	Run:  run,
 
 	FactTypes: []analysis.Fact{new(registered)},
