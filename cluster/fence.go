@@ -88,7 +88,7 @@ func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bo
 
 	known := c.absences.of(&m)
 
-	stored := m.Storage() != ownership.StorageNone || known.checkpointed || known.reserved
+	stored := m.Storage != ownership.StorageNone || known.checkpointed || known.reserved
 
 	if ends && !stored {
 		c.machine.View(func(t *ownership.Table) { stored = len(c.profiles.behind(t)) > 0 })

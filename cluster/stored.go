@@ -28,7 +28,7 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 		return segue.ErrNoLeader
 	}
 
-	if former := c.record(req.Node); former.Storage() == ownership.StorageNone {
+	if former := c.record(req.Node); former.Storage == ownership.StorageNone {
 		return nil
 	}
 
@@ -39,7 +39,7 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 	var refusal error
 
 	c.machine.View(func(t *ownership.Table) {
-		if former := t.Members[req.Node]; former.Storage() != ownership.StorageOf(req.Start) && t.Owns(req.Node) {
+		if former := t.Members[req.Node]; former.Storage != ownership.StorageOf(req.Start) && t.Owns(req.Node) {
 			refusal = fmt.Errorf("%s still owns durable shards, but was started without their store; "+
 				"restart it with its former durability settings: %w", req.Name, segue.ErrUnsupported)
 		}
@@ -79,7 +79,7 @@ func (c *Cluster) awaitLearners(req *ownership.Join) (wait error) {
 	former := c.record(req.Node)
 
 	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
-	if former.Fenced || former.Storage() != ownership.StorageLocal || time.Duration(c.cfg.Clock()-asked) > c.cfg.Lease {
+	if former.Fenced || former.Storage != ownership.StorageLocal || time.Duration(c.cfg.Clock()-asked) > c.cfg.Lease {
 		return nil
 	}
 
@@ -115,7 +115,7 @@ func (c *Cluster) GuardDataDir(guarded bool) error { return c.store.SetGuarded(g
 func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
 	storage := firstStorage(t)
 
-	hosts := placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage() == storage })
+	hosts := placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage == storage })
 	if storage == ownership.StorageNone {
 		hosts = placement.Hosts(t, placement.Any)
 	}
@@ -140,7 +140,7 @@ func firstStorage(t *ownership.Table) ownership.Storage {
 	}
 
 	for _, storage := range [...]ownership.Storage{ownership.StorageShared, ownership.StorageLocal} {
-		if len(placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage() == storage })) > 0 {
+		if len(placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage == storage })) > 0 {
 			return storage
 		}
 	}

@@ -98,7 +98,7 @@ func formedEmpty(t *ownership.Table) bool {
 	}
 
 	for _, m := range t.Members {
-		if m.Storage() == ownership.StorageShared {
+		if m.Storage == ownership.StorageShared {
 			return false
 		}
 	}

@@ -23,7 +23,7 @@ func (f formerStorage) before(join *ownership.Join, t *ownership.Table) formerSt
 		if storage, ok := f[s.OwnerInc]; ok {
 			next[s.OwnerInc] = storage
 		} else if s.OwnerInc == replaced.Inc {
-			next[s.OwnerInc] = replaced.Storage()
+			next[s.OwnerInc] = replaced.Storage
 		}
 	}
 
@@ -35,7 +35,7 @@ func (f formerStorage) before(join *ownership.Join, t *ownership.Table) formerSt
 // 0.1.0 lack.
 func (m *Machine) OwnerStorage(s *ownership.Shard) ownership.Storage {
 	if owner := m.table.Members[s.Owner]; owner.Inc == s.OwnerInc {
-		return owner.Storage()
+		return owner.Storage
 	}
 
 	return m.former[s.OwnerInc]

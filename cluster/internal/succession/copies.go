@@ -50,7 +50,7 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 		// The epoch predates a recovery from quorum loss, which may have dropped an entry that ended the mirror.
 		// The mirror's copy may therefore be stale.
 		return absent
-	case !member || m.Storage() != o.known.Storage: // a copy is complete only with the type of storage that the shard had
+	case !member || m.Storage != o.known.Storage: // a copy is complete only with the type of storage that the shard had
 		return absent
 	case d.t.Awaited(m.Node):
 		return awaited

@@ -146,7 +146,7 @@ func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
 		return !shares(d.t, heir) && databaseReturns(d.t, o.Owner, &known)
 	}
 
-	return owner.Storage() == ownership.StorageLocal && d.ownerCopy(o) != absent
+	return owner.Storage == ownership.StorageLocal && d.ownerCopy(o) != absent
 }
 
 // reassign finds an owner for a shard that no node has in memory. Of two copies on disk, it takes the better.
@@ -200,7 +200,7 @@ func (d *decider) releaseUnused(o *orphan) {
 
 	owner := d.t.Members[o.Owner]
 	peers := placement.Hosts(d.candidates(o, placement.Any), func(m *ownership.Member) bool {
-		return m.Release == owner.Release && m.Storage() == owner.Storage() && d.ev.Members[m.Node].Leased
+		return m.Release == owner.Release && m.Storage == owner.Storage && d.ev.Members[m.Node].Leased
 	})
 
 	if to, ok := d.load.Take(peers); ok {

@@ -289,7 +289,7 @@ func (w *world) check(to segue.NodeID, complete bool, count uint64) {
 	shares := func(node segue.NodeID) bool {
 		m := w.table.Members[node]
 
-		return w.storage == ownership.StorageShared && m.Storage() == ownership.StorageShared && !m.Fenced && !m.Draining
+		return w.storage == ownership.StorageShared && m.Storage == ownership.StorageShared && !m.Fenced && !m.Draining
 	}
 
 	switch {
@@ -319,7 +319,7 @@ func (w *world) restart(node segue.NodeID, wiped bool) {
 	}
 
 	w.end(node)
-	w.join(node, ownership.StorageOf(w.table.Members[node].Start))
+	w.join(node, w.table.Members[node].Storage)
 	*m = machine{running: true, restarts: m.restarts + 1, wiped: m.wiped || wiped, givenUp: m.givenUp}
 }
 

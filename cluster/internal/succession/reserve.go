@@ -20,7 +20,7 @@ func Reserves(t *ownership.Table, ev *Evidence, node segue.NodeID) bool {
 
 	saved := known.Checkpointed || notes.Restoring.Of(m.Inc).Read(t).Value
 
-	switch m.Storage() {
+	switch m.Storage {
 	case ownership.StorageLocal:
 		return true
 	case ownership.StorageShared:
@@ -39,7 +39,7 @@ func NoteRestores(t *ownership.Table) (cmds []ownership.Command) {
 	noted := maps.Collect(notes.Restoring.All(t))
 
 	for _, id := range sorted(t.Profiles) {
-		if m, p := t.Members[id], t.Profiles[id]; p.Restoring != noted[m.Inc] && !m.Fenced && m.Storage() != ownership.StorageLocal {
+		if m, p := t.Members[id], t.Profiles[id]; p.Restoring != noted[m.Inc] && !m.Fenced && m.Storage != ownership.StorageLocal {
 			write, _ := notes.Restoring.Of(m.Inc).Read(t).Commands(p.Restoring) // a bool always encodes
 			cmds = append(cmds, write...)
 		}
@@ -94,9 +94,9 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 	m, cmds := t.Members[node], EndHandoffs(t, node)
 
 	switch {
-	case !known.Abandoned && (m.Storage() == ownership.StorageLocal || known.Checkpointed || known.Reserved):
+	case !known.Abandoned && (m.Storage == ownership.StorageLocal || known.Checkpointed || known.Reserved):
 		return cmds
-	case m.Storage() != ownership.StorageShared || !databaseReturns(t, node, known):
+	case m.Storage != ownership.StorageShared || !databaseReturns(t, node, known):
 		cmds = abortsOf(cmds, func(id segue.ShardID) bool { return known.Behind[id] })
 	default:
 		cmds = abortsOf(cmds, func(id segue.ShardID) bool { return !readsTheRest(t, &m, t.At(id).Session.To) })
@@ -169,7 +169,7 @@ func readsTheRest(t *ownership.Table, source *ownership.Member, target segue.Nod
 }
 
 func shares(t *ownership.Table, node segue.NodeID) bool {
-	return ownership.StorageOf(t.Members[node].Start) == ownership.StorageShared
+	return t.Members[node].Storage == ownership.StorageShared
 }
 
 // databaseReturns reports whether a node may yet read what an owner wrote to the shared store.

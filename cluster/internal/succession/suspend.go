@@ -42,7 +42,7 @@ func SuspendWithdrawn(t *ownership.Table, m *ownership.Member) []ownership.Comma
 func MirroredOwners(t *ownership.Table, mirror segue.NodeID, checkpointed bool) []ownership.Member {
 	var owners []ownership.Member
 
-	storage := ownership.StorageOf(t.Members[mirror].Start)
+	storage := t.Members[mirror].Storage
 	if storage != ownership.StorageLocal && !checkpointed {
 		return nil
 	}
@@ -52,7 +52,7 @@ func MirroredOwners(t *ownership.Table, mirror segue.NodeID, checkpointed bool) 
 			continue
 		}
 
-		if owner := t.Members[s.Owner]; owner.Storage() == storage && !slices.Contains(owners, owner) {
+		if owner := t.Members[s.Owner]; owner.Storage == storage && !slices.Contains(owners, owner) {
 			owners = append(owners, owner)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
@@ -31,15 +30,6 @@ func phaseAlert(before, after *ownership.Rollout) Alert {
 	}
 
 	return ""
-}
-
-// phaseReason returns why a rollout has entered its phase.
-func phaseReason(ro *ownership.Rollout) string {
-	if rollout.Rejected(ro) {
-		return ro.Reason
-	}
-
-	return ro.Message
 }
 
 // hook describes the failure of a rollout hook, a service's callback such as before_move. The hook's outcome is

@@ -175,7 +175,7 @@ func (n *eventBuilder) rollouts(r Reading, cmd ownership.Command) {
 			return
 		case ro.Phase != r.rollout.Phase:
 			n.Alert = phaseAlert(&r.rollout, ro)
-			n.say(RolloutPhase, "rollout %d is %s%s", ro.Revision, ro.Phase, because(phaseReason(ro)))
+			n.say(RolloutPhase, "rollout %d is %s%s", ro.Revision, ro.Phase, because(ro.Outcome()))
 		case ro.Stage != r.rollout.Stage:
 			n.say(RolloutStage, "rollout %d advanced to %s", ro.Revision, notes.OrderOf(n.t, ro).Describe(ro.Stage))
 		default:

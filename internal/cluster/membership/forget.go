@@ -77,5 +77,5 @@ func Needed(t *ownership.Table, id segue.NodeID) bool {
 		return mirrored && t.Awaited(id)
 	}
 
-	return m.Storage() == ownership.StorageLocal || notes.Restoring.Of(m.Inc).Read(t).Value
+	return m.Storage == ownership.StorageLocal || notes.Restoring.Of(m.Inc).Read(t).Value
 }

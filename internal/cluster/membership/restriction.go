@@ -42,12 +42,12 @@ func restrictions(m *Member, add func(c Code, format string, args ...any)) {
 
 // volatility flags a host that has no store although others of its release do.
 func volatility(t *ownership.Table, m *Member, add func(c Code, format string, args ...any)) {
-	if own := t.Members[m.Node]; !own.Hosting || own.Fenced || own.Storage() != ownership.StorageNone {
+	if own := t.Members[m.Node]; !own.Hosting || own.Fenced || own.Storage != ownership.StorageNone {
 		return
 	}
 
 	for _, other := range t.Members {
-		if other.Release == m.Release && !other.Fenced && other.Storage() != ownership.StorageNone {
+		if other.Release == m.Release && !other.Fenced && other.Storage != ownership.StorageNone {
 			add(NotDurable, "a crash loses its state, unlike that of other nodes of release %s; give all of them the same --durability",
 				m.Release)
 

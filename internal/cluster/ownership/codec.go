@@ -229,7 +229,12 @@ func Read(r io.Reader) (Snapshot, error) {
 	}
 
 	for _, m := range s.Members {
+		m.Storage = StorageOf(m.Start)
 		t.Members[m.Node] = m
+	}
+
+	for i := range t.Rollouts {
+		t.Rollouts[i].decode()
 	}
 
 	return Snapshot{t, s.Past}, nil

@@ -58,7 +58,7 @@ func (t *Table) join(index uint64, c Join, r *Result) Refusal {
 	r.Incarnation = segue.Incarnation(index)
 	t.Members[c.Node] = Member{
 		Node: c.Node, Inc: segue.Incarnation(index), Start: c.Start, Name: c.Name, Release: c.Release, Addrs: c.Addrs,
-		MaxLevel: c.MaxLevel, Host: c.Host, Hosting: c.Hosting, Durable: c.Durable,
+		MaxLevel: c.MaxLevel, Host: c.Host, Hosting: c.Hosting, Durable: c.Durable, Storage: StorageOf(c.Start),
 	}
 	r.Members = append(r.Members, c.Node)
 

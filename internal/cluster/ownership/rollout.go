@@ -86,6 +86,8 @@ func (p Phase) next(q Phase) bool {
 
 // A Rollout is the record of one change of release.
 type Rollout struct {
+	Facts `msgpack:"-"`
+
 	Revision segue.Revision `msgpack:"v"`
 	Request  string         `msgpack:"q"` // id of the request that started it
 	From     string         `msgpack:"f"` // release
@@ -169,6 +171,11 @@ func (r *Rollout) Overspent() bool {
 
 // Back reports whether the rollout is returning its shards to their source release.
 func (r *Rollout) Back() bool { return r.Phase == Aborting || r.Phase == RollingBack }
+
+// Judged reports whether gates apply in the rollout's current phase.
+func (r *Rollout) Judged() bool {
+	return r.Phase == Progressing || r.Phase == Gating || r.Phase == Baking
+}
 
 // UndoneBy reports whether the rollout that c starts may end r: r must be baking, and c must be its undo.
 func (r *Rollout) UndoneBy(c *RolloutStart) bool { return r.Phase == Baking && c.Undoes == r.Revision }
@@ -268,6 +275,7 @@ func (t *Table) rolloutStart(index uint64, c RolloutStart, r *Result) Refusal {
 		ro.Phase = Completed
 		ro.Message = "undone in its bake"
 		ro.Updated = c.At
+		ro.decode()
 	}
 
 	next := t.NextRevision()
@@ -277,6 +285,8 @@ func (t *Table) rolloutStart(index uint64, c RolloutStart, r *Result) Refusal {
 		Since: index, Budget: c.Budget, Bake: c.Bake, Pace: c.Pace, StageTime: c.StageTime, Gates: slices.Clone(c.Gates),
 		Level: t.known(),
 	})
+	t.Rollouts[len(t.Rollouts)-1].decode()
+
 	if len(t.Rollouts) > MaxRollouts {
 		t.Rollouts = slices.Delete(t.Rollouts, 0, len(t.Rollouts)-MaxRollouts)
 	}
@@ -320,6 +330,7 @@ func (t *Table) rolloutAdvance(index uint64, c RolloutAdvance, r *Result) Refusa
 	ro.Updated = c.At
 	ro.Aborted = ro.Aborted || c.Phase == Aborting
 	ro.Resumed = cmp.Or(c.Request, ro.Resumed)
+	ro.decode()
 
 	if ro.Back() && !back {
 		ro.Since = index

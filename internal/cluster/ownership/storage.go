@@ -42,6 +42,3 @@ func StorageOf(start uint64) Storage {
 
 	return StorageShared
 }
-
-// Storage returns where this incarnation stores state.
-func (m *Member) Storage() Storage { return StorageOf(m.Start) }

@@ -139,6 +139,7 @@ type Member struct {
 	Node     segue.NodeID      `msgpack:"n"`
 	Inc      segue.Incarnation `msgpack:"i"`
 	Start    uint64            `msgpack:"s"` // start token: a random number that identifies this run
+	Storage  Storage           `msgpack:"-"` // decoded from Start
 	Name     string            `msgpack:"m"`
 	Release  string            `msgpack:"r"`
 	Addrs    Addrs             `msgpack:"a"`

@@ -59,7 +59,7 @@ func back(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 		return cmds
 	case len(due) > 0:
 		message := "no node of release " + ro.From + " is left to roll back to"
-		if _, automatic := AutomaticOf(ro); automatic && ro.Message != "" { // it says why the release is rejected
+		if ro.Automatic() && ro.Message != "" { // it says why the release is rejected
 			message += "; " + ro.Message
 		}
 

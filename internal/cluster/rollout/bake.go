@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // MaxBake is the longest bake period, in milliseconds: one week.
@@ -42,7 +41,7 @@ func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 	}
 
 	message := stayedMessage(ro, share)
-	if wiretext.IsSuperseded(ro.Message) { // the target stays on trial for its successor
+	if ro.Ending == ownership.Superseded { // the target stays on trial for its successor
 		message = strings.TrimSuffix(ro.Message+" and "+message, " and ")
 	}
 

@@ -7,11 +7,10 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/placement"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
-	if Rejected(ro) {
+	if ro.Unstarted {
 		return advance(ro, ownership.RollingBack, ro.Stage, ro.Reason, now)
 	}
 
@@ -92,12 +91,12 @@ func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int
 	// The target release has no host. Wait until drains and failovers have taken all shards off it, then roll
 	// back.
 	if nothing := share.At == 0 && share.Moving == 0 && len(stay) == 0 && len(p.with(ro.To, busy)) == 0; nothing && hosted(t, ro.From) {
-		message := wiretext.NoNodeLeft(ro.To)
+		ending := ownership.Deserted
 		if ro.Ledger.Restarts > 0 && !rights.Survives(t, ro.From, ro.Since) {
-			message = wiretext.Outage
+			ending = ownership.Outage
 		}
 
-		return advance(ro, ownership.RollingBack, ro.Stage, message, now)
+		return advance(ro, ownership.RollingBack, ro.Stage, ending.Message(ro.To), now)
 	}
 
 	return p.commands()

@@ -26,11 +26,6 @@ type Judgement struct {
 	Holds bool
 }
 
-// Judged reports whether gates apply in the rollout's current phase.
-func Judged(ro *ownership.Rollout) bool {
-	return ro.Phase == ownership.Progressing || ro.Phase == ownership.Gating || ro.Phase == ownership.Baking
-}
-
 // Judge returns the commands that follow from the active rollout's gate results. If a gate
 // fails, the rollout rolls back, even while baking; a manual one only if the source release has a
 // node. After a wait between stages, it continues if all gates pass, and pauses for an
@@ -45,11 +40,10 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 		j = Judgement{Why: "the gates have not been evaluated yet"}
 	}
 
-	_, automatic := AutomaticOf(ro)
-	urgent := j.Fixes && !automatic // the target's nodes advance an automatic rollout
+	urgent := j.Fixes && !ro.Automatic() // the target's nodes advance an automatic rollout
 
 	switch {
-	case j.Verdict == gate.Fail && Judged(ro) && (automatic || hosted(t, ro.From)):
+	case j.Verdict == gate.Fail && ro.Judged() && (ro.Automatic() || hosted(t, ro.From)):
 		return advance(ro, ownership.RollingBack, ro.Stage, j.Why, at)
 	case ro.Phase != ownership.Gating || (at-ro.Updated < stageTime(t, ro) && !urgent):
 		return nil

@@ -141,7 +141,7 @@ func TestStageOfClientsRollsBackWithoutItsNodes(t *testing.T) {
 	s.must(ownership.Leave{Node: target, Inc: s.table.Members[target].Inc})
 	s.trace(2, 2)
 
-	if ro := &s.table.Rollouts[0]; !rollout.Withdrawn(ro) {
+	if ro := &s.table.Rollouts[0]; ro.Phase != ownership.RolledBack || ro.Ending != ownership.Deserted || ro.Ledger.Restarts > 0 {
 		t.Errorf("the rollout is %+v, want it withdrawn", ro)
 	}
 }

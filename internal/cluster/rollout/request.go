@@ -26,6 +26,14 @@ type Request struct {
 	Pace      ownership.Pace
 	Gates     []string // in the syntax of package gate, at most [ownership.MaxGates]
 	StageTime int64    // wait between stages, in milliseconds, or [ownership.StageHold]; 0: none
+
+	// Auto is zero unless the target's nodes drive the rollout. ID is then its RequestID.
+	Auto ownership.Automatic
+}
+
+// Stale reports whether r requests an automatic rollout whose revision is no longer the next one.
+func (r Request) Stale(t *ownership.Table) bool {
+	return r.Auto.Revision != 0 && r.Auto.Revision != t.NextRevision()
 }
 
 // Start returns the command that starts a rollout. A request that was already accepted yields

@@ -10,13 +10,15 @@ import (
 // Supersede returns the command that ends the active rollout, so that the one in r can start. It reports done,
 // without a command, if no rollout is active or the active one is already ending. A baking rollout is finalized, a
 // rollout that undoes another is left to finish (and resumed if it waits), and any other is rolled back. A rollout that
-// is finalized or rolled back gets the message. The time is in Unix milliseconds.
+// is finalized or rolled back is marked as [ownership.Superseded], with a remark such as "by ops".
+// The time is in Unix milliseconds.
 //
 // Errors are those of [Abort] and [Start]. In addition, a rollout cannot be superseded by one
 // to its own source release.
-func Supersede(t *ownership.Table, r Request, message string, at int64) (cmd ownership.RolloutAdvance, done bool, err error) {
+func Supersede(t *ownership.Table, r Request, remark string, at int64) (cmd ownership.RolloutAdvance, done bool, err error) {
 	ro, busy := t.Active()
 	_, again := t.Requested(r.ID)
+	message := clip(ownership.Superseded.Message(r.To) + " " + remark)
 
 	switch {
 	case !busy, again, ro.Back(), ro.Phase == ownership.Finalizing:
@@ -39,7 +41,7 @@ func Supersede(t *ownership.Table, r Request, message string, at int64) (cmd own
 			ro.Revision, r.To, way, segue.ErrRefused)
 	case ro.Phase == ownership.Baking:
 		cmd, err = Finalize(t, ro.Revision, at)
-		cmd.Message = clip(message)
+		cmd.Message = message
 	default:
 		cmd, err = Abort(t, ro.Revision, message, at)
 	}

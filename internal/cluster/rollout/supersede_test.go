@@ -52,7 +52,7 @@ func TestSupersede(t *testing.T) {
 			s.join(third, true)
 			tt.setup(s)
 
-			cmd, done, err := rollout.Supersede(s.table, rollout.Request{ID: "new", To: tt.to}, "a newer one", 5)
+			cmd, done, err := rollout.Supersede(s.table, rollout.Request{ID: "new", To: tt.to}, "by ops", 5)
 			if tt.want != nil {
 				wantError(t, err, tt.want, tt.says)
 
@@ -65,6 +65,11 @@ func TestSupersede(t *testing.T) {
 
 			if tt.then != 0 {
 				s.must(cmd)
+			}
+
+			if ends := tt.then == ownership.Aborting || tt.then == ownership.Finalizing; ends &&
+				(s.last().Successor != tt.to || s.last().Message != "superseded with "+tt.to+" by ops") {
+				t.Errorf("the rollout is %+v, want it superseded with %s", s.last(), tt.to)
 			}
 		})
 	}

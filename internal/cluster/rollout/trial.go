@@ -47,7 +47,7 @@ func CanFallBack(t *ownership.Table, ro *ownership.Rollout) bool {
 
 // extendTrial returns the command that keeps the mirrors of a rollout beyond its bake, or none.
 func extendTrial(t *ownership.Table, ro *ownership.Rollout) []ownership.Command {
-	if _, automatic := AutomaticOf(ro); !automatic || ro.Bake >= MaxTrial || !CanFallBack(t, ro) {
+	if !ro.Automatic() || ro.Bake >= MaxTrial || !CanFallBack(t, ro) {
 		return nil
 	}
 

@@ -12,7 +12,7 @@ import (
 func bakingAutomatically(t *testing.T) *sim {
 	t.Helper()
 
-	return bakingAs(t, rollout.Automatic{Revision: 1, Replicas: 2}.RequestID(next))
+	return bakingAs(t, ownership.Automatic{Revision: 1, Replicas: 2}.RequestID(next))
 }
 
 // wantTrialAt takes all steps that are due at a time, and checks whether the completed rollout still has its mirrors.

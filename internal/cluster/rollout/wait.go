@@ -7,11 +7,15 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // MaxStageTime is the longest wait between stages, in milliseconds: one week.
 const MaxStageTime = MaxBake
+
+// awaitsNodes ends the message of an automatic rollout that has reached a stage.
+//
+// Kept for 0.7.0: it shows only a message with this ending.
+const awaitsNodes = "; continuing once this stage has passed and enough new nodes have joined"
 
 // reached ends a stage that is not the last one.
 func reached(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
@@ -26,8 +30,8 @@ func reached(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.C
 		return advance(ro, ownership.Paused, ro.Stage, fmt.Sprintf("reached %s; resume to continue to %s", done, next), now)
 	}
 
-	if _, ok := AutomaticOf(ro); ok {
-		return advance(ro, ownership.Gating, ro.Stage, wiretext.AwaitsNodes(done), now)
+	if ro.Automatic() {
+		return advance(ro, ownership.Gating, ro.Stage, "reached "+done+awaitsNodes, now)
 	}
 
 	message := fmt.Sprintf("reached %s; continuing to %s at %s UTC", done, next, time.UnixMilli(now+wait).UTC().Format(time.DateTime))

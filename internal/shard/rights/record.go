@@ -3,12 +3,10 @@ package rights
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // maxInterruptions is the number of consecutive rollouts that may lose all their nodes, for example to a failing liveness probe,
@@ -156,25 +154,24 @@ func (r *Record) Returns(ro *ownership.Rollout) bool {
 func undone(ro *ownership.Rollout) notes.Verdict {
 	return notes.Verdict{
 		Release: ro.From, Standing: admin.Rejected, Why: fmt.Sprintf("rollout %d undid it", ro.Revision),
-		Rollout: ro.Revision, Since: ro.Since, Lapses: ro.Undoes == 0 || wiretext.IsAutomatic(ro.Request),
+		Rollout: ro.Revision, Since: ro.Since, Lapses: ro.Undoes == 0 || ro.Automatic(),
 	}
 }
 
 // failure returns the verdict on the target of a rollout that has turned back or did not start.
 func (r *Record) failure(ro *ownership.Rollout) notes.Verdict {
-	release, unstarted := strings.CutSuffix(ro.To, wiretext.NotStarted)
-	before := r.Recorded(release)
-	v := notes.Verdict{Release: release, Standing: admin.Rejected, Rollout: ro.Revision, Since: ro.Since}
+	before := r.Recorded(ro.Target())
+	v := notes.Verdict{Release: ro.Target(), Standing: admin.Rejected, Rollout: ro.Revision, Since: ro.Since}
 
-	switch withdrawn := wiretext.IsNoNodeLeft(ro.Message, ro.To) && ro.Ledger.Restarts == 0; {
-	case before.Standing == admin.Approved && (unstarted || before.Since >= ro.Since || r.onlyHeld(ro.From)):
+	switch {
+	case before.Standing == admin.Approved && (ro.Unstarted || before.Since >= ro.Since || r.onlyHeld(ro.From)):
 		return before
-	case unstarted:
+	case ro.Unstarted:
 		v.Why = fmt.Sprintf("it failed the checks of rollout %d", ro.Revision)
 
 		return v
-	case ro.Aborted && wiretext.IsSuperseded(ro.Message):
-	case withdrawn, ro.Message == wiretext.Outage:
+	case ro.Aborted && ro.Ending == ownership.Superseded:
+	case ro.Ending == ownership.Deserted && ro.Ledger.Restarts == 0, ro.Ending == ownership.Outage:
 		v.Interruptions = before.Interruptions + 1
 	default:
 		v.Why = fmt.Sprintf("rollout %d turned back", ro.Revision)

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // Rights are what one node may do.
@@ -70,11 +68,11 @@ func (r *Record) underRollout(m *ownership.Member, v notes.Verdict) (_ notes.Ver
 
 	switch {
 	case !active:
-	case m.Release == ro.From && ro.Undoes != 0 && !ro.Back() && !wiretext.IsAutomatic(ro.Request):
+	case m.Release == ro.From && ro.Undoes != 0 && !ro.Back() && !ro.Automatic():
 		return undone(ro), true, heir
-	case m.Release != strings.TrimSuffix(ro.To, wiretext.NotStarted):
-	case ro.Back() || m.Release != ro.To:
-		return r.failure(ro), m.Release == ro.To, heir
+	case m.Release != ro.Target():
+	case ro.Back() || ro.Unstarted:
+		return r.failure(ro), !ro.Unstarted, heir
 	case r.Recorded(m.Release).Standing != admin.Approved:
 		v = notes.Verdict{Release: m.Release, Standing: admin.OnTrial, Why: fmt.Sprintf("rollout %d", ro.Revision), Rollout: ro.Revision}
 

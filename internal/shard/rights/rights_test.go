@@ -1,6 +1,7 @@
 package rights_test
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,8 +11,9 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
+
+const automatic = "auto/1/replicas=1/stage-ms=0/b"
 
 // A cluster is a table with one shard. It begins with one node of the approved release "a".
 type cluster struct {
@@ -85,8 +87,25 @@ func (c *cluster) remove(release string) *cluster {
 func (c *cluster) roll(from, to string, phase ownership.Phase, message string) *cluster {
 	c.Index++
 	c.Rollouts = append(c.Rollouts, ownership.Rollout{
-		Revision: c.NextRevision(), Request: wiretext.AutomaticPrefix, From: from, To: to, Phase: phase, Message: message, Since: c.Index,
+		Revision: c.NextRevision(), Request: automatic, From: from, To: to, Phase: phase, Message: message, Since: c.Index,
 	})
+
+	return c.restore()
+}
+
+// restore passes the rollouts through a snapshot, which derives their facts.
+func (c *cluster) restore() *cluster {
+	var b bytes.Buffer
+	if _, err := c.WriteTo(&b); err != nil {
+		panic(err)
+	}
+
+	s, err := ownership.Read(&b)
+	if err != nil {
+		panic(err)
+	}
+
+	c.Rollouts = s.Rollouts
 
 	return c
 }
@@ -97,7 +116,7 @@ func (c *cluster) undo(from, to string, phase ownership.Phase, request string) *
 	ro := &c.Rollouts[len(c.Rollouts)-1]
 	ro.Undoes, ro.Request = ro.Revision-1, request
 
-	return c
+	return c.restore()
 }
 
 func (c *cluster) rights() string {
@@ -118,8 +137,10 @@ func TestRightsOfTheLatestNode(t *testing.T) {
 		completed = func() *cluster { return joined().own().roll("a", "b", ownership.Completed, "").store() }
 		allowed   = func() *cluster { return failed().amend(func(r *rights.Record) { r.Allow("b") }) }
 		revoke    = func(r *rights.Record) { r.Revoke("b") }
-		withdraw  = func(c *cluster) *cluster { return c.roll("a", "b", ownership.RolledBack, wiretext.NoNodeLeft("b")) }
-		fellBack  = func() *cluster {
+		withdraw  = func(c *cluster) *cluster {
+			return c.roll("a", "b", ownership.RolledBack, ownership.Deserted.Message("b"))
+		}
+		fellBack = func() *cluster {
 			c := completed()
 			c.last = segue.NodeID{1}
 
@@ -136,7 +157,7 @@ func TestRightsOfTheLatestNode(t *testing.T) {
 		"a new release that is alone":          {joined().own().remove("a"), unjudged},
 		"on trial":                             {joined().roll("a", "b", ownership.Gating, ""), "on_trial, runs"},
 		"rolling back":                         {joined().roll("a", "b", ownership.RollingBack, "errors"), "rejected, runs"},
-		"before its first move":                {joined().roll("a", "b"+wiretext.NotStarted, ownership.Progressing, ""), rejected},
+		"before its first move":                {joined().roll("a", "b (not started)", ownership.Progressing, ""), rejected},
 		"rejected, and alone":                  {failed().remove("a").join("b").own(), rejected},
 		"rejected before another":              {failed().roll("a", "c", ownership.RolledBack, "errors").join("b"), rejected},
 		"rejected by a former cluster":         {newCluster().join("z"), rejected},
@@ -145,14 +166,14 @@ func TestRightsOfTheLatestNode(t *testing.T) {
 		"retried":                              {write(failed().store(), notes.Retry.Of(1), notes.Marker{}), unjudged},
 		"interrupted twice":                    {withdraw(withdraw(joined())), unjudged},
 		"interrupted three times":              {withdraw(withdraw(withdraw(joined())).store()), rejected},
-		"a crash of all nodes":                 {joined().roll("a", "b", ownership.RolledBack, wiretext.Outage), unjudged},
+		"a crash of all nodes":                 {joined().roll("a", "b", ownership.RolledBack, ownership.Outage.Message("")), unjudged},
 
 		"completed":                {completed(), approved},
 		"the replaced release":     {completed().join("a"), superseded},
 		"it is deployed again":     {completed().remove("a").join("a"), unjudged},
 		"undone in its bake":       {completed().undo("b", "a", ownership.Progressing, "operator"), "rejected, runs"},
 		"undone, deployed again":   {completed().undo("b", "a", ownership.Completed, "operator").remove("b").join("b"), rejected},
-		"replaced, deployed again": {completed().undo("b", "a", ownership.Completed, wiretext.AutomaticPrefix).remove("b").join("b"), unjudged},
+		"replaced, deployed again": {completed().undo("b", "a", ownership.Completed, automatic).remove("b").join("b"), unjudged},
 		"after a partition":        {fellBack().join("b"), approved},
 		"crashed in its trial":     {write(fellBack(), notes.Trial.Of(1), true).remove("b").join("b"), unjudged},
 		"the fallback":             {fellBack().remove("b"), approved},

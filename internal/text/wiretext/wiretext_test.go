@@ -30,10 +30,7 @@ func TestTextsAreAsReleased(t *testing.T) {
 		written    string
 		recognizes func(string) bool
 	}{
-		"superseded": {wiretext.Superseded("1.2.0"), wiretext.IsSuperseded},
-		"no node":    {wiretext.NoNodeLeft("1.2.0"), func(s string) bool { return wiretext.IsNoNodeLeft(s, "1.2.0") }},
 		"too few":    {wiretext.TooFewTurns("new", 7, 100), wiretext.IsTooFewTurns},
-		"awaits":     {wiretext.AwaitsNodes("50%"), wiretext.IsAwaitsNodes},
 		"checks":     {wiretext.WaitingForChecks, wiretext.IsWaiting},
 		"hook":       {wiretext.WaitingForHook, wiretext.IsWaiting},
 		"answers":    {wiretext.WaitingForAnswers, wiretext.IsWaiting},
@@ -68,7 +65,6 @@ func TestValuesAreReadFromLongerTexts(t *testing.T) {
 	t.Parallel()
 
 	for _, tt := range []struct{ got, want string }{
-		{wiretext.Successor("superseded with 1.2.0 by ops: too slow"), "1.2.0"},
 		{wiretext.ChecksProgress("start: waiting for checks: 3 of 8 shards: retry"), "waiting for checks: 3 of 8 shards"},
 		{wiretext.ChecksProgress("waiting for hook before_move: retry"), ""},
 	} {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // rollIntoExtendedTrial is [world.roll] for a rollout that the leader treats as automatic. The rollout completes after a short
@@ -31,7 +31,7 @@ func (w *world) rollIntoExtendedTrial(to release) bool {
 			return latest, nil // the response to an earlier attempt was lost
 		}
 
-		request.RequestID = rollout.Automatic{Revision: latest.Revision + 1, Replicas: w.Nodes}.RequestID(request.To)
+		request.RequestID = ownership.Automatic{Revision: latest.Revision + 1, Replicas: w.Nodes}.RequestID(request.To)
 
 		return w.unlessNeedless(c.StartRollout(ctx, request))
 	}).Revision

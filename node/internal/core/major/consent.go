@@ -11,9 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // Consent is one node's access to the note that records accepted restarts.
@@ -91,12 +89,10 @@ func crossingOf(t *ownership.Table, r notes.Restart) crossing {
 // another release can also decide it.
 func endedAsAsked(ro *ownership.Rollout) bool {
 	if ro.Phase == ownership.RolledBack {
-		return ro.Aborted && !wiretext.IsSuperseded(ro.Message)
+		return ro.Aborted && ro.Ending != ownership.Superseded
 	}
 
-	_, automatic := rollout.AutomaticOf(ro)
-
-	return ro.Phase == ownership.Completed && !automatic
+	return ro.Phase == ownership.Completed && !ro.Automatic()
 }
 
 // keepsNewer reports whether the crossing has left the newer major version in service.

@@ -11,7 +11,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 )
 
@@ -49,12 +48,15 @@ func (b *Backend) Advance(ctx context.Context, decide func(t *ownership.Table) (
 
 // auditMessage formats an action with its actor and reason.
 func auditMessage(did, actor, reason string) string {
-	text := did + " by " + actor
-	if reason != "" {
-		text += ": " + reason
+	return codec.Clip(did + " " + attribution(actor, reason))
+}
+
+func attribution(actor, reason string) string {
+	if reason == "" {
+		return "by " + actor
 	}
 
-	return codec.Clip(text)
+	return "by " + actor + ": " + reason
 }
 
 // AbortRollout implements [httpapi.AdminBackend].
@@ -177,7 +179,7 @@ const supersedeWait = 3 * time.Second
 // supersede ends the active rollout, so that another one can start.
 func (b *Backend) supersede(ctx context.Context, req rollout.Request) error {
 	err := b.Advance(ctx, func(t *ownership.Table) (ownership.RolloutAdvance, bool, error) {
-		return rollout.Supersede(t, req, auditMessage(wiretext.Superseded(req.To), req.Actor, req.Reason), b.Lifecycle.Time().UnixMilli())
+		return rollout.Supersede(t, req, attribution(req.Actor, req.Reason), b.Lifecycle.Time().UnixMilli())
 	})
 	if err != nil {
 		return err

@@ -61,7 +61,7 @@ func (b *Backend) explainWait(ro *admin.RolloutSummary) {
 func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 	share := rollout.ShareOf(t, ro.To)
 	shown := *ro
-	shown.To, shown.Message = rollout.Target(ro), rollout.Outcome(ro)
+	shown.To, shown.Message = ro.Target(), ro.Outcome()
 	shownGates, message := gates.Redact(&shown)
 	r := admin.Rollout{
 		Revision: ro.Revision, From: ro.From, To: shown.To, Phase: admin.Phase(ro.Phase.String()), Stage: ro.Stage + 1,
@@ -75,12 +75,12 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 	r.Ledger.Regressions = gates.Regressions(t, ro)
 	showAnswers(&r, t, ro)
 
-	if rollout.Rejected(ro) {
+	if ro.Unstarted {
 		r.Reason = "" // a rollout that failed before its first move stores the failure here; Message shows it
 	}
 
-	if auto, ok := rollout.AutomaticOf(ro); ok {
-		r.Automatic, r.StageMS = true, auto.StageTime
+	if ro.Automatic() {
+		r.Automatic, r.StageMS = true, ro.Auto.StageTime
 	}
 
 	if onTrial, _ := placement.ExtendedTrial(t); onTrial == ro && r.Message == "" {
@@ -284,7 +284,7 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 	})
 
 	if err == nil && known == 0 {
-		ordering, failure = b.Preflight.Order.Plan(ctx, &cmd, len(chosen.Canary) > 0, restart)
+		ordering, failure = b.Preflight.Order.Plan(ctx, &cmd, req.Auto.Replicas, len(chosen.Canary) > 0, restart)
 	}
 
 	if err == nil && known == 0 && failure == "" && compare {
@@ -362,7 +362,7 @@ func (b *Backend) startCommand(
 
 	cmd, err = rollout.Start(t, req, b.Lifecycle.Time().UnixMilli())
 	if failure != "" {
-		cmd = rollout.Reject(cmd, failure)
+		cmd = cmd.Unstarted(failure)
 	}
 
 	return cmd, 0, err

@@ -12,7 +12,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
@@ -94,7 +93,7 @@ func (dr *Drainer) survey() (c company) {
 
 		record := rights.Read(t)
 		ro, active := t.Active()
-		firstStage := active && ro.Stage == 0 && ro.From == dr.Name.Release && rollout.Judged(ro) && len(ro.Gates) > 0
+		firstStage := active && ro.Stage == 0 && ro.From == dr.Name.Release && ro.Judged() && len(ro.Gates) > 0
 
 		for _, id := range placement.Eligible(t, func(m *ownership.Member) bool { return m.Node != dr.Cluster.ID() }) {
 			m, p := t.Members[id], profiles[id]

@@ -148,7 +148,7 @@ func Attempts(t *ownership.Table, release string) (list []*ownership.Rollout) {
 			break
 		}
 
-		if rollout.Target(ro) == release {
+		if ro.Target() == release {
 			list = append(list, ro)
 		}
 	}
@@ -197,11 +197,11 @@ type Rejection struct {
 func RejectionOf(t *ownership.Table, release string) Rejection {
 	for i := range slices.Backward(t.Rollouts) {
 		ro := &t.Rollouts[i]
-		if rollout.Target(ro) != release {
+		if ro.Target() != release {
 			continue
 		}
 
-		if !rollout.Rejected(ro) {
+		if !ro.Unstarted {
 			break
 		}
 

@@ -35,7 +35,7 @@ func TestLedgerKeepsUnexpectedDifferencesAndNoValues(t *testing.T) {
 		t.Fatalf("notes = %+v, %v", table.Notes, err)
 	}
 
-	table.Rollouts = []ownership.Rollout{{Revision: 1, Request: "a", To: rollout.Reject(ownership.RolloutStart{To: "2"}, "").To}}
+	table.Rollouts = []ownership.Rollout{{Revision: 1, Request: "a", To: ownership.RolloutStart{To: "2"}.Unstarted("").To, Unstarted: true}}
 
 	stored, _ := answers.EntryOf(table, &table.Rollouts[0])
 	if n := len(answers.Unexpected(&stored.Report)); n < 20 || n+stored.Report.Omitted != 600 {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/phrase"
@@ -202,30 +200,27 @@ func Explain(t *ownership.Table, v *notes.Verdict) string {
 	switch {
 	case !known:
 		return text + "; deploy another release, or override with: " + Override(v.Release)
-	case rollout.Target(ro) == v.Release && ro.Phase != ownership.Completed:
-		text = fmt.Sprintf("rollout %d to release %s is %s: %s", ro.Revision, v.Release, ro.Phase, scrub.Text(rollout.Outcome(ro)))
+	case ro.Target() == v.Release && ro.Phase != ownership.Completed:
+		text = fmt.Sprintf("rollout %d to release %s is %s: %s", ro.Revision, v.Release, ro.Phase, scrub.Text(ro.Outcome()))
 	}
 
 	return fmt.Sprintf("%s; deploy another release, retry with: segue rollout retry %d, or override with: %s",
 		text, ro.Revision, Override(v.Release))
 }
 
-// NotCompared precedes, in the reason of a rollout, what its rehearsal has not seen.
-const NotCompared = "; not compared: "
-
 // Decided returns what decided the standing of a release, with the outcome of a rollout that failed, or the gaps in its evidence.
 func Decided(t *ownership.Table, v *notes.Verdict) string {
 	ro, known := t.Rollout(v.Rollout)
-	if !known || rollout.Target(ro) != v.Release {
+	if !known || ro.Target() != v.Release {
 		return v.Why
 	}
 
-	if outcome := rollout.Outcome(ro); v.Standing == admin.Rejected && outcome != "" {
+	if outcome := ro.Outcome(); v.Standing == admin.Rejected && outcome != "" {
 		return v.Why + ": " + scrub.Text(outcome)
 	}
 
-	if _, unseen, found := strings.Cut(ro.Reason, NotCompared); found {
-		return v.Why + NotCompared + unseen
+	if ro.NotCompared != "" {
+		return v.Why + "; not compared: " + ro.NotCompared
 	}
 
 	return v.Why

@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/rights"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
@@ -109,7 +108,7 @@ func awaitsSuccessor(rollouts []ownership.Rollout, now int64) bool {
 		switch {
 		case !ro.Phase.Ended():
 			return true
-		case !wiretext.IsSuperseded(ro.Message), i > 0 && ro.Phase != ownership.RolledBack:
+		case ro.Ending != ownership.Superseded, i > 0 && ro.Phase != ownership.RolledBack:
 			return false
 		case i+1 < len(rollouts) && rollouts[i+1].Started-ro.Updated >= successorWait.Milliseconds():
 			return false

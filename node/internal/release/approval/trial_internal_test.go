@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 func TestASupersededTrialEndsWithoutASuccessor(t *testing.T) {
@@ -21,9 +20,9 @@ func TestASupersededTrialEndsWithoutASuccessor(t *testing.T) {
 		"none starts":     {nil, wait, ""},
 		"one is paused":   {[]ownership.Rollout{{From: "bad", To: "fix", Phase: ownership.Paused, Started: wait - 1}}, 2 * wait, "old"},
 		"one is too late": {[]ownership.Rollout{{From: "bad", To: "fix", Phase: ownership.Paused, Started: wait}}, wait, ""},
-		"one is rejected": {[]ownership.Rollout{{From: "bad", To: "fix" + wiretext.NotStarted, Phase: ownership.RolledBack}}, 1, ""},
+		"one is rejected": {[]ownership.Rollout{{From: "bad", To: ownership.RolloutStart{To: "fix"}.Unstarted("").To, Phase: ownership.RolledBack}}, 1, ""},
 	} {
-		first := ownership.Rollout{From: "old", To: "bad", Phase: ownership.Completed, Message: wiretext.Superseded("fix")}
+		first := ownership.Rollout{From: "old", To: "bad", Phase: ownership.Completed, Ending: ownership.Superseded}
 		table := &ownership.Table{Rollouts: append([]ownership.Rollout{first}, tt.next...)}
 
 		if got, _ := fallback(table, "bad", tt.now); got != tt.want {

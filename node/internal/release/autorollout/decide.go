@@ -86,9 +86,9 @@ func (v *View) decide() Decision {
 	active, busy := t.Active()
 
 	switch {
-	case busy && rollout.Target(active) == self.Release && own.Ready:
+	case busy && active.Target() == self.Release && own.Ready:
 		return Decision{Action: v.follow(active, record).Action}
-	case busy && rollout.Target(active) == self.Release:
+	case busy && active.Target() == self.Release:
 		return v.follow(active, record)
 	case own.Ready && !own.Allowed && v.failingOver(self.Release):
 		return hold(Wait, "waiting for the shards of a crashed node of release %s to fail over", self.Release)
@@ -150,10 +150,10 @@ func (v *View) begin(record *rights.Record, verdict *notes.Verdict) Decision {
 	switch {
 	case busy && !interrupted && firstJoin(t, release) > firstJoin(t, active.To):
 		return hold(Supersede, "waiting for the end of rollout %d to release %s, which this release supersedes",
-			active.Revision, rollout.Target(active))
+			active.Revision, active.Target())
 	case busy:
 		return hold(Wait, "waiting for the end of rollout %d to release %s; to end it now: segue rollout abort %d",
-			active.Revision, rollout.Target(active), active.Revision)
+			active.Revision, active.Target(), active.Revision)
 	case interrupted && !v.redeployed(attempt):
 		return reject("%s", approval.Explain(t, verdict))
 	case !interrupted && last != nil && last.To != release && uint64(self.Inc) < last.Since && self.Inc < firstJoin(t, last.To):
@@ -223,14 +223,14 @@ func (v *View) redeployed(attempt *ownership.Rollout) bool {
 // follow decides for a node of the active rollout's target.
 func (v *View) follow(ro *ownership.Rollout, record *rights.Record) Decision {
 	t := v.Table
-	auto, automatic := rollout.AutomaticOf(ro)
+	auto, automatic := ro.Auto, ro.Automatic()
 	order := notes.OrderOf(t, ro)
 	stage := fmt.Sprintf("rollout %d is %s at %s", ro.Revision, ro.Phase, order.Describe(ro.Stage))
 	auto.StageTime = order.Wait(ro.Stage, auto.StageTime)
 
 	switch {
-	case ro.Back() || rollout.Rejected(ro):
-		return hold(Wait, "rollout %d is rolling back: %s", ro.Revision, rollout.Outcome(ro))
+	case ro.Back() || ro.Unstarted:
+		return hold(Wait, "rollout %d is rolling back: %s", ro.Revision, ro.Outcome())
 	case !running(t, ro.From) && !automatic:
 		return Decision{}
 	case !running(t, ro.From):
@@ -305,7 +305,7 @@ func (v *View) lacksData(ro *ownership.Rollout) bool {
 }
 
 // passed reports whether the current stage has passed, and if not, why.
-func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, why string) {
+func (v *View) passed(ro *ownership.Rollout, auto ownership.Automatic) (ok bool, why string) {
 	j, wait := v.Judgement, time.Duration(auto.StageTime)*time.Millisecond
 
 	switch {

@@ -1,6 +1,7 @@
 package autorollout_test
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/release/autorollout"
 )
 
@@ -69,7 +69,7 @@ func (w *world) start(release string) *world {
 	w.Table.Index++
 	w.Table.Rollouts = append(w.Table.Rollouts, ownership.Rollout{
 		Revision: w.Table.NextRevision(), Request: r.ID, From: "1", To: release, Stages: r.Stages, Gates: r.Gates,
-		Phase: ownership.Gating, Since: w.Table.Index,
+		Phase: ownership.Gating, Since: w.Table.Index, Auto: r.Auto,
 	})
 
 	return w
@@ -80,6 +80,19 @@ func (w *world) end(phase ownership.Phase, message string) *world {
 	ro.Phase = phase
 	ro.Message = message
 	ro.Aborted = strings.HasPrefix(message, "superseded")
+
+	// A snapshot derives the facts of the message.
+	var b bytes.Buffer
+	if _, err := w.Table.WriteTo(&b); err != nil {
+		panic(err)
+	}
+
+	s, err := ownership.Read(&b)
+	if err != nil {
+		panic(err)
+	}
+
+	w.Table.Rollouts = s.Rollouts
 
 	return w
 }
@@ -204,7 +217,7 @@ func TestDecide(t *testing.T) {
 		"they go down in a stage":        {canary().with(fenceOld), "wait"},
 		"they stay down in a stage":      {canary().with(fenceOld).with(late), "ready"},
 		"alone, early in its only stage": {canary().with(fenceOld).with(late).with(early), "wait"},
-		"all nodes crashed":              {canary().end(ownership.RolledBack, wiretext.Outage).join("2"), "start"},
+		"all nodes crashed":              {canary().end(ownership.RolledBack, ownership.Outage.Message("")).join("2"), "start"},
 
 		"previous release":              {newWorld(1).replace("1", "2").join("1"), "start"},
 		"stray node after the cleanup":  {newWorld(1).replace("1", "2").finalize().join("1"), "rejected"},

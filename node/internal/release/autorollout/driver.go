@@ -20,8 +20,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/scrub"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/release/approval"
@@ -207,9 +205,7 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 		return nil
 	case action == Supersede:
 		return d.advance(ctx, action, func(t *ownership.Table, _ *ownership.Rollout) (ownership.RolloutAdvance, bool, error) {
-			message := wiretext.Superseded(d.Release) + " by " + Actor
-
-			return rollout.Supersede(t, Request(t, d.Release, d.Policy), message, d.Lifecycle.Time().UnixMilli())
+			return rollout.Supersede(t, Request(t, d.Release, d.Policy), "by "+Actor, d.Lifecycle.Time().UnixMilli())
 		})
 	case action == Start:
 		return d.start(ctx)
@@ -295,7 +291,7 @@ func (d *Driver) start(ctx context.Context) error {
 	}
 
 	if d.rehearsal.unseen != "" {
-		req.Reason = wire.Clip(req.Reason+approval.NotCompared+d.rehearsal.unseen, ownership.MaxTextLen)
+		req.Reason = ownership.WithNotCompared(req.Reason, d.rehearsal.unseen)
 	}
 
 	if d.rehearsal.skipped {

@@ -9,11 +9,9 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/releasename"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 )
 
@@ -92,7 +90,7 @@ func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 			continue
 		}
 
-		if releasename.SameVersion(rollout.Target(ro), release) {
+		if releasename.SameVersion(ro.Target(), release) {
 			return nil
 		}
 
@@ -110,7 +108,7 @@ func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 
 // successorWaits reports whether the release that superseded a rollout has yet to start its own.
 func successorWaits(t *ownership.Table, ro *ownership.Rollout) bool {
-	return wiretext.IsSuperseded(ro.Message) && ro.Revision+1 == t.NextRevision() && hosts(t, wiretext.Successor(ro.Message)) > 0
+	return ro.Ending == ownership.Superseded && ro.Revision+1 == t.NextRevision() && hosts(t, ro.Successor) > 0
 }
 
 // CheckRetry returns nil if the target of a failed rollout may try again. Errors match
@@ -126,7 +124,7 @@ func CheckRetry(t *ownership.Table, revision segue.Revision) error {
 	}
 
 	verdicts := rights.Read(t).Verdicts
-	release := rollout.Target(ro)
+	release := ro.Target()
 	i := slices.IndexFunc(verdicts, func(v notes.Verdict) bool {
 		return v.Rollout == revision && (v.Standing == admin.Rejected || v.Standing == admin.Unjudged)
 	})
@@ -139,7 +137,7 @@ func CheckRetry(t *ownership.Table, revision segue.Revision) error {
 	}
 
 	release = verdicts[i].Release
-	_, automatic := rollout.AutomaticOf(ro)
+	automatic := ro.Automatic()
 
 	for id, m := range t.Members {
 		automatic = automatic || (m.Release == release && (rights.Automatic(t, &m) || t.Profiles[id].Rejected != ""))

@@ -9,7 +9,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/placement"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/rights"
-	"github.com/segue-cluster/segue/node/internal/release/approval"
 )
 
 // Actor is the name that is recorded as the initiator of automatic rollouts.
@@ -38,11 +37,11 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 		r.Budget = ownership.Budget{Set: true, Abort: true}
 	}
 
-	auto := rollout.Automatic{Revision: t.NextRevision(), Replicas: countReplicas(t, release), StageTime: p.StageTime.Milliseconds()}
-	r.ID = auto.RequestID(release)
+	r.Auto = ownership.Automatic{Revision: t.NextRevision(), Replicas: countReplicas(t, release), StageTime: p.StageTime.Milliseconds()}
+	r.ID = r.Auto.RequestID(release)
 	r.Bake = p.Bake.Milliseconds()
 	r.Gates = p.Gates
-	r.Stages = stages(p.Stages, hosts(t, release), auto.Replicas)
+	r.Stages = stages(p.Stages, hosts(t, release), r.Auto.Replicas)
 
 	return r
 }
@@ -91,9 +90,9 @@ func aloneRequest(t *ownership.Table, release, source string, p Policy) rollout.
 		p.Stages, p.Bake = []uint8{99, 100}, 0
 		r = Request(t, release, p)
 		r.Stages = p.Stages
-		r.Reason += approval.NotCompared + "release " + source + " did not answer"
+		r.Reason = ownership.WithNotCompared(r.Reason, "release "+source+" did not answer")
 	default:
-		r.Reason += approval.NotCompared + "release " + source + " was stopped"
+		r.Reason = ownership.WithNotCompared(r.Reason, "release "+source+" was stopped")
 	}
 
 	r.From = source

@@ -139,7 +139,7 @@ func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rol
 		f = e.judgeUsage(g)
 	case g.Check() == "":
 		f.why = "gate " + name + " needs a later version of Segue"
-	case !rollout.Judged(ro):
+	case !ro.Judged():
 		f.why = name + " is not checked while the rollout is " + ro.Phase.String()
 	default:
 		var err error

@@ -5,7 +5,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/paired"
@@ -15,8 +14,8 @@ import (
 // where a stage moves only them.
 func asOrdered(t *ownership.Table, ro *ownership.Rollout) ownership.Rollout {
 	c, o := *ro, notes.OrderOf(t, ro)
-	if auto, automatic := rollout.AutomaticOf(ro); automatic {
-		c.StageTime = auto.StageTime
+	if ro.Automatic() {
+		c.StageTime = ro.Auto.StageTime
 	}
 
 	c.StageTime, c.Stages = o.Wait(ro.Stage, c.StageTime), make([]uint8, len(o.Stages))

@@ -207,7 +207,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		r, err := OpGates.Ask(ctx, w.ev.Peers, m.Node, &VerdictRequest{})
 
 		switch {
-		case err != nil && rollout.Judged(ro) && len(ro.Gates) > 0: // an outdated pass must not start the next stage
+		case err != nil && ro.Judged() && len(ro.Gates) > 0: // an outdated pass must not start the next stage
 			c.judgement = rollout.Judgement{
 				Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding",
 				Holds: c.mayExtend(ro),
@@ -356,7 +356,7 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	})
 
 	j := c.evaluation.evaluate(ctx, ro, &c.observation, silent)
-	if j.Verdict == gate.Fail && rollout.Judged(ro) {
+	if j.Verdict == gate.Fail && ro.Judged() {
 		j.Why = w.ev.offer(ctx, ro.Revision, c.evaluation.regressions(), j.Why)
 	}
 

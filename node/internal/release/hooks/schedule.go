@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/internal/text/releasename"
@@ -65,7 +64,7 @@ func belongs(ro *ownership.Rollout, r *record) bool {
 		return r.Undo && r.Release == ro.From
 	}
 
-	return !r.Undo && r.Release == rollout.Target(ro)
+	return !r.Undo && r.Release == ro.Target()
 }
 
 // ending returns the hook that follows an ended rollout, "" for none.
@@ -73,7 +72,7 @@ func ending(ro *ownership.Rollout) admin.Hook {
 	switch undo := ro.Undoes != 0; {
 	case ro.Phase == ownership.Completed && !undo:
 		return admin.AfterFinalize
-	case ro.Phase == ownership.Completed, ro.Phase == ownership.RolledBack && !undo && !rollout.Rejected(ro):
+	case ro.Phase == ownership.Completed, ro.Phase == ownership.RolledBack && !undo && !ro.Unstarted:
 		return admin.AfterRollback
 	}
 

@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/core/contract"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -79,8 +78,10 @@ func (p *Planner) ServeUse(context.Context, *UseRequest) (*UseResponse, error) {
 }
 
 // Plan returns the ordering of the rollout that a command would start, and why it must not start, or "". A restart ends the
-// processes of the given kinds, so their handlers are not compared.
-func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canary bool, restart []string) (notes.Ordering, string) {
+// processes of the given kinds, so their handlers are not compared. An automatic rollout expects replicas nodes; any other has 0.
+func (p *Planner) Plan(
+	ctx context.Context, start *ownership.RolloutStart, replicas int, canary bool, restart []string,
+) (notes.Ordering, string) {
 	old, next := p.Contracts.OfRelease(start.From), p.Contracts.OfRelease(start.To)
 	if old == nil || next == nil {
 		return notes.Ordering{}, ""
@@ -95,10 +96,8 @@ func (p *Planner) Plan(ctx context.Context, start *ownership.RolloutStart, canar
 		return notes.Ordering{}, ""
 	}
 
-	if auto, ok := rollout.AutomaticOf(&ownership.Rollout{Request: start.Request}); ok {
-		if _, nodes := p.Peers.SplitByRelease(f.To); len(nodes) < auto.Replicas {
-			f.Surge, f.Roomy = max(1, all*len(nodes)/auto.Replicas), p.Fits(ctx, f.To)
-		}
+	if _, nodes := p.Peers.SplitByRelease(f.To); len(nodes) < replicas {
+		f.Surge, f.Roomy = max(1, all*len(nodes)/replicas), p.Fits(ctx, f.To)
 	}
 
 	p.survey(ctx, f)

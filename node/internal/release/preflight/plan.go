@@ -92,7 +92,7 @@ func (pf *Checker) planStages(ctx context.Context, p *admin.Plan, legs []rollout
 		start.Stages, moves[leg.Percent] = append(start.Stages, leg.Percent), leg.Moves
 	}
 
-	o, refusal := pf.Order.Plan(ctx, &start, false, restart)
+	o, refusal := pf.Order.Plan(ctx, &start, 0, false, restart)
 	if refusal != "" {
 		p.Ready, p.Refusals = false, append(p.Refusals, refusal)
 	}

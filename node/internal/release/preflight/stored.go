@@ -141,7 +141,7 @@ func (pf *Checker) storedRefusals(ctx context.Context, owners []ownership.Member
 		return nil, nil
 	}
 
-	owners = slices.DeleteFunc(slices.Clone(owners), func(m ownership.Member) bool { return m.Storage() == ownership.StorageNone })
+	owners = slices.DeleteFunc(slices.Clone(owners), func(m ownership.Member) bool { return m.Storage == ownership.StorageNone })
 
 	end := job.Step(ctx, func(context.Context) string { return "searching for old schema versions" })
 	defer end()

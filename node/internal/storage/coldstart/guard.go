@@ -18,7 +18,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/image"
@@ -197,7 +196,7 @@ func (g *Guard) Run(ctx context.Context) {
 func (g *Guard) rollsOut() (started bool) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		ro, active := t.Active()
-		started = active && !ro.Back() && !rollout.Rejected(ro) && (ro.To == g.Release || rights.Holders(t)[g.Cluster.ID()])
+		started = active && !ro.Back() && !ro.Unstarted && (ro.To == g.Release || rights.Holders(t)[g.Cluster.ID()])
 	})
 
 	return started

@@ -107,7 +107,7 @@ func (w *Writer) reliesOnStore(t *ownership.Table) bool {
 // sharers returns the other live members with a shared store.
 func (w *Writer) sharers(t *ownership.Table) (list []ownership.Member) {
 	for _, m := range t.Members {
-		if m.Storage() == ownership.StorageShared && !m.Fenced && m.Node != w.Cluster.ID() {
+		if m.Storage == ownership.StorageShared && !m.Fenced && m.Node != w.Cluster.ID() {
 			list = append(list, m)
 		}
 	}

@@ -57,14 +57,14 @@ func (p *Peers) Refusal(t *ownership.Table, from, to *ownership.Member) error {
 	rollback := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release })
 
 	switch {
-	case from.Storage() == ownership.StorageNone, from.Storage() == to.Storage():
+	case from.Storage == ownership.StorageNone, from.Storage == to.Storage:
 		return nil
-	case to.Storage() == ownership.StorageNone && (rollback || p.of(to.Node) != nil):
+	case to.Storage == ownership.StorageNone && (rollback || p.of(to.Node) != nil):
 		return nil
-	case to.Storage() == ownership.StorageNone:
+	case to.Storage == ownership.StorageNone:
 		return fmt.Errorf("%s does not store state, but %s does; start it with the same --durability, "+
 			"or with an explicit --durability off to give up durability", to.Name, from.Name)
-	case to.Storage() == ownership.StorageLocal && !rollback:
+	case to.Storage == ownership.StorageLocal && !rollback:
 		return fmt.Errorf("%s uses the embedded store, but %s uses a database; configure that database, "+
 			"or leave it with segue backup and segue restore", to.Name, from.Name)
 	}
@@ -90,11 +90,11 @@ func (w *Writer) Permit(ctx context.Context, to handoff.Peer) error {
 	}
 
 	p := w.Peers.of(to.Node)
-	if p == nil && target.Storage() != ownership.StorageNone {
+	if p == nil && target.Storage != ownership.StorageNone {
 		return fmt.Errorf("%s has not described its store yet: %w", target.Name, segue.ErrRetry)
 	}
 
-	if w.shared() && target.Storage() == ownership.StorageShared {
+	if w.shared() && target.Storage == ownership.StorageShared {
 		if _, err := w.Store.Get(ctx, metaShard, nodeKey(to.Node)); errors.Is(err, store.ErrNotFound) {
 			return fmt.Errorf("%s is not registered in this node's database; all nodes must use the same one: %w",
 				target.Name, segue.ErrRetry)
@@ -142,7 +142,7 @@ func (f *Fitness) refused() (refusal error) {
 		for _, s := range t.All() {
 			owner := t.Members[s.Owner]
 			resumes = resumes || (s.Owner == self.Node && s.OwnerInc != self.Inc)
-			certain = certain && !s.Owner.IsZero() && (owner.Storage() == ownership.StorageNone || f.Peers.of(s.Owner) != nil)
+			certain = certain && !s.Owner.IsZero() && (owner.Storage == ownership.StorageNone || f.Peers.of(s.Owner) != nil)
 
 			if refusal == nil && !s.Owner.IsZero() {
 				refusal = f.Peers.Refusal(t, &owner, &self)

@@ -49,7 +49,7 @@ func (p *Peers) shareAll(t *ownership.Table) bool {
 		}
 
 		policy := p.of(id)
-		if m.Storage() != ownership.StorageShared || (policy != nil && !policy.sharesAll()) {
+		if m.Storage != ownership.StorageShared || (policy != nil && !policy.sharesAll()) {
 			return false
 		}
 	}

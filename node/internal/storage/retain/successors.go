@@ -33,7 +33,7 @@ func Logged(t *ownership.Table, id segue.ShardID) disposal.Successor {
 
 	return disposal.Successor{
 		Admitted: t.Serves(s.Owner, s.OwnerInc),
-		Durable:  ownership.StorageOf(t.Members[s.Owner].Start) != ownership.StorageNone,
+		Durable:  t.Members[s.Owner].Storage != ownership.StorageNone,
 		Lossy:    losses.Unaccepted,
 		Accepted: losses.Accepted,
 		Lost:     lastLoss(t, id),
