@@ -10,7 +10,7 @@ PKG  ?= ./...
 # More flags for "make test" and "make scenarios".
 TEST_FLAGS ?=
 # The other modules that "make build", "make test", "make lint" and "make race" cover.
-MODULES ?= otelsegue test/external test/platform/kubernetes
+MODULES ?= otelsegue examples/integrations test/external test/platform/kubernetes
 # The released commits, oldest first.
 RELEASED := $(shell cut -c -8 .ci/released)
 EXTERNAL := $(GO) -C test/external
@@ -87,6 +87,7 @@ build: ## compile and vet everything for this platform
 darwin: ## check the types of everything for macOS
 	$(GO) test ./.ci/typecheck
 	$(GO) run ./.ci/typecheck darwin . $(PKG)
+	$(GO) run ./.ci/typecheck darwin examples/integrations ./...
 	$(GO) run ./.ci/typecheck darwin test/external ./...
 
 .PHONY: darwin-vet
@@ -97,6 +98,7 @@ darwin-vet: ## compile and vet everything for macOS
 test: ## run the default tests of all modules; they need only Go
 	$(GO) test $(TEST_FLAGS) $(PKG)
 	[[ "$(MODULES)" != *otelsegue* ]] || $(GO) -C otelsegue test ./...
+	[[ "$(MODULES)" != *examples/integrations* ]] || $(GO) -C examples/integrations test ./...
 	[[ "$(MODULES)" != *test/external* ]] || $(EXTERNAL) test ./...
 
 scenarios: ## run the longer scenarios with whole clusters, and the small searches; they need only Go
@@ -285,6 +287,7 @@ vulnerabilities: ## search the modules that users build for known vulnerabilitie
 tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
 	$(GO) -C otelsegue mod tidy -diff
+	$(GO) -C examples/integrations mod tidy -diff
 	$(EXTERNAL) mod tidy -diff
 	$(GO) -C test/platform/kubernetes mod tidy -diff
 	$(GO) -C .ci/apicheck mod tidy -diff

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"math/big"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
-
-	"github.com/shopspring/decimal"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -23,11 +22,30 @@ type numbers struct {
 	IDs    []uint64
 	ByID   map[int64]*int64
 	Huge   *big.Int
-	Amount decimal.Decimal
+	Amount decimal
 	Rate   float32
 	Text   string
 	Tagged int64 `json:"Tagged,string"`
 }
+
+// A decimal encodes itself, in JSON as a string, like the types of the common libraries for money.
+type decimal struct{ value float64 }
+
+func (d decimal) MarshalText() ([]byte, error) {
+	return strconv.AppendFloat(nil, d.value, 'f', -1, 64), nil
+}
+
+func (d *decimal) UnmarshalText(text []byte) (err error) {
+	d.value, err = strconv.ParseFloat(string(text), 64)
+
+	return err
+}
+
+func (d decimal) MarshalJSON() ([]byte, error) {
+	return json.Marshal(strconv.FormatFloat(d.value, 'f', -1, 64))
+}
+
+func (d *decimal) UnmarshalJSON(b []byte) error { return d.UnmarshalText(bytes.Trim(b, `"`)) }
 
 type overdrawnError struct{ Missing int64 }
 
@@ -59,7 +77,7 @@ func TestGatewayNumbers(t *testing.T) {
 			{"fund/a/echo", `{"Count":"2147483648"}`, 400, "does not fit type int32"},
 			{"fund/a/echo", `{"ID":""}`, 400, "ID: decode: expected a whole number"},
 			{"fund/a/echo", `{"ID":"1,\"Count\":2"}`, 400, "ID: decode: expected a whole number"},
-			{"fund/a/echo", `{"Amount":"1,5"}`, 400, "Amount: decode: not a valid decimal.Decimal"},
+			{"fund/a/echo", `{"Amount":"1,5"}`, 400, "Amount: decode: not a valid node_test.decimal"},
 		} {
 			c.checkCall(n, x)
 		}

@@ -36,7 +36,7 @@ func newDeployment(t *testing.T) *deployment {
 	addrs, err := ports.Free(8)
 	must(t, err)
 
-	d := &deployment{fleet: fleettest.New(t), programs: fleettest.Build(t, "./examples/auction/..."), web: addrs[:2], gossip: addrs[2:4], admins: addrs[4:6]}
+	d := &deployment{fleet: fleettest.New(t), programs: fleettest.BuildIntegrations(t, "./auction/..."), web: addrs[:2], gossip: addrs[2:4], admins: addrs[4:6]}
 	d.gateways = addrs[6:]
 
 	d.admin, err = admin.NewClient(admin.ClientConfig{Addr: d.admins[0]})

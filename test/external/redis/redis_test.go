@@ -20,7 +20,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// startServers runs examples/kv and redis-server until the test ends, and returns their addresses.
+// startServers runs examples/integrations/kv and redis-server until the test ends, and returns their addresses.
 func startServers(t *testing.T) (ours, theirs string) {
 	t.Helper()
 
@@ -28,7 +28,7 @@ func startServers(t *testing.T) (ours, theirs string) {
 	ours, theirs = fleettest.Addr(t), fleettest.Addr(t)
 	_, port, _ := net.SplitHostPort(theirs)
 
-	kv, n := filepath.Join(fleettest.Build(t, "./examples/kv"), "kv"), f.NewNode("kv")
+	kv, n := filepath.Join(fleettest.BuildIntegrations(t, "./kv"), "kv"), f.NewNode("kv")
 	fleettest.Must(t, n.Start(fleet.Command{Args: []string{kv}, Env: []string{"REDIS_ADDR=" + ours}}))
 	f.Start("redis", fleet.Command{Args: []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir()}})
 

@@ -90,6 +90,16 @@ func Build(tb testing.TB, packages ...string) string {
 	return dir
 }
 
+// BuildIntegrations is like [Build] for the packages of the module examples/integrations, named relative to it.
+func BuildIntegrations(tb testing.TB, packages ...string) string {
+	tb.Helper()
+
+	dir := tb.TempDir()
+	Run(tb, fleet.Build(filepath.Join(Root(tb), "examples", "integrations"), dir, packages...))
+
+	return dir
+}
+
 // Shared returns a directory for all tests of the package. The first call with a name runs build to
 // fill it.
 func Shared(tb testing.TB, name string, build func(dir string)) string {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/segue-cluster/segue/examples/auction/internal/sale"
+	"github.com/segue-cluster/segue/examples/integrations/auction/internal/sale"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/shopspring/decimal"
 
-	"github.com/segue-cluster/segue/examples/auction/internal/sale"
+	"github.com/segue-cluster/segue/examples/integrations/auction/internal/sale"
 )
 
 func TestPlace(t *testing.T) {

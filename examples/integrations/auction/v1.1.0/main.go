@@ -1,4 +1,4 @@
-// Program v1.0.0 is release 1.0.0 of a live auction. A bid must exceed the highest one by at least a cent.
+// Program v1.1.0 is release 1.1.0 of a live auction. Each lot has a minimum increment.
 package main
 
 import (
@@ -6,25 +6,27 @@ import (
 
 	"github.com/shopspring/decimal"
 
-	"github.com/segue-cluster/segue/examples/auction/internal/sale"
-	"github.com/segue-cluster/segue/examples/auction/internal/site"
+	"github.com/segue-cluster/segue/examples/integrations/auction/internal/sale"
+	"github.com/segue-cluster/segue/examples/integrations/auction/internal/site"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
 
-const release = "1.0.0"
+const release = "1.1.0"
 
 // lot is the state of a process.
 type lot struct {
-	Sale    sale.Sale
-	Bids    node.EventLog[sale.Bid]
-	Notices node.EventLog[sale.Notice]
-	Viewers node.Members
+	Sale      sale.Sale
+	Bids      node.EventLog[sale.Bid]
+	Notices   node.EventLog[sale.Notice]
+	Viewers   node.Members
+	Increment decimal.Decimal
 }
 
 var (
-	cent    = decimal.RequireFromString("0.01")
-	state   = schema.MustDefine[lot]("lot", 1)
+	increment = decimal.RequireFromString("2.50")
+	state     = schema.MustDefine[lot]("lot", 2,
+		schema.Lens(1, "Lots get a minimum increment.", schema.Add("Increment", increment)))
 	handles = sale.Declare(state)
 )
 
@@ -32,6 +34,7 @@ func main() { site.Main(release, lotKind(), handles) }
 
 func lotKind() node.Kind {
 	return node.NewKind(state, sale.Errors(),
+		node.Init(func(string) lot { return lot{Increment: increment} }),
 		handles.Bids.In(func(l *lot) *node.EventLog[sale.Bid] { return &l.Bids }, node.Retention{Count: 1000}),
 		handles.Notices.In(func(l *lot) *node.EventLog[sale.Notice] { return &l.Notices }, node.Retention{Age: time.Minute}),
 		node.Presence(func(l *lot) *node.Members { return &l.Viewers }, time.Minute, nil),
@@ -43,7 +46,7 @@ func lotKind() node.Kind {
 			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // the timer moves with the process
 		}),
 		handles.Bid.On(func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
-			bid, err := l.Sale.Place(t.Now(), m, cent)
+			bid, err := l.Sale.Place(t.Now(), m, l.Increment)
 			if err != nil {
 				return bid, err
 			}
@@ -56,7 +59,7 @@ func lotKind() node.Kind {
 			return struct{}{}, nil
 		}),
 		handles.Summary.On(func(_ *node.Turn, l *lot, _ sale.Summarize) (sale.Summary, error) {
-			return l.Sale.Summary(release, cent, l.Viewers.Len()), nil
+			return l.Sale.Summary(release, l.Increment, l.Viewers.Len()), nil
 		}),
 	)
 }

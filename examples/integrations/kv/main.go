@@ -4,7 +4,7 @@
 // It implements the common string, hash and expiry commands, and answers all others with an error.
 // Unlike in Redis, a command with several keys is not atomic, and transactions are refused.
 //
-//	REDIS_ADDR=127.0.0.1:6380 go run ./examples/kv --cookie-file cookie
+//	REDIS_ADDR=127.0.0.1:6380 go run . --cookie-file cookie
 //	redis-cli -p 6380 set greeting hello
 package main
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/segue-cluster/segue/examples/auction/internal/sale"
+	"github.com/segue-cluster/segue/examples/integrations/auction/internal/sale"
 	"github.com/segue-cluster/segue/node/live"
 )
 

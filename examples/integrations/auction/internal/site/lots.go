@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/segue-cluster/segue/examples/auction/internal/sale"
+	"github.com/segue-cluster/segue/examples/integrations/auction/internal/sale"
 	"github.com/segue-cluster/segue/node"
 )
 
