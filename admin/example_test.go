@@ -4,22 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
 
-// fakeNode serves the admin API of a fixed cluster.
-func fakeNode() *httptest.Server {
-	return httptest.NewServer(httpapi.Admin(apitest.New(apitest.Example(time.Now())), httpapi.Options{Token: "secret"}))
-}
-
 func ExampleClient() {
-	server := fakeNode()
+	server := fakeNode() // stands for a node with --admin and an admin token
 	defer server.Close()
 
 	client, err := admin.NewClient(admin.ClientConfig{Addr: server.URL, Token: "secret"})

@@ -2,12 +2,11 @@ package client_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/segue-cluster/segue/client"
-	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -38,16 +37,7 @@ func Example() {
 
 // startNode runs a one-node cluster on loopback.
 func startNode(kinds ...node.Kind) (*node.Node, func()) {
-	dir, err := os.MkdirTemp("", "example")
-	if err != nil {
-		panic(err)
-	}
-
-	cfg := node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", CookieFile: dir + "/cookie", Shards: 8, Kinds: kinds}
-	_, err = identity.WriteCookieFile(cfg.CookieFile)
-	if err != nil {
-		panic(err)
-	}
+	cfg := node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", Cookie: rand.Text(), Shards: 8, Kinds: kinds}
 
 	n, err := node.New(cfg)
 	if err != nil {
@@ -59,5 +49,5 @@ func startNode(kinds ...node.Kind) (*node.Node, func()) {
 
 	go func() { done <- n.Run(ctx) }()
 
-	return n, func() { cancel(); <-done; os.RemoveAll(dir) }
+	return n, func() { cancel(); <-done }
 }

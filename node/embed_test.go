@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"io"
@@ -16,7 +17,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
-	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguemap"
 	"github.com/segue-cluster/segue/seguetest"
@@ -99,10 +99,7 @@ func TestCollectorSharesARegistry(t *testing.T) {
 }
 
 func TestCollectorBeforeRun(t *testing.T) {
-	cookie := t.TempDir() + "/cookie"
-	identity.WriteCookieFile(cookie)
-
-	n, err := node.New(node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", CookieFile: cookie})
+	n, err := node.New(node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Cookie: rand.Text()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -46,7 +46,7 @@ func onCount(_ *node.Turn, p *poll, _ struct{}) (pollCount, error) { return poll
 // startPolls runs a one-node cluster on loopback, whose polls have the given further options.
 func startPolls(options ...node.KindOption) (*node.Node, func()) {
 	n, err := node.New(node.Config{
-		App: "polls", Release: "1.0.0", Cookie: identity.GenerateCookie(), Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", Shards: 8,
+		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", Shards: 8,
 		Kinds: []node.Kind{node.NewKind(Poll, append(options, Vote.On(onVote), Count.On(onCount))...)},
 	})
 	if err != nil {
@@ -63,7 +63,7 @@ func startPolls(options ...node.KindOption) (*node.Node, func()) {
 
 func Example() {
 	n, err := node.New(node.Config{
-		App: "polls", Release: "1.0.0", Cookie: identity.GenerateCookie(), Bind: "127.0.0.1:0",
+		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0",
 		Kinds: []node.Kind{node.NewKind(Poll, Vote.On(onVote))},
 	})
 	if err != nil {
@@ -256,7 +256,7 @@ func ExampleNode_Keys() {
 
 func ExampleNode_Serve() {
 	n, err := node.New(node.Config{
-		App: "polls", Release: "1.0.0", Cookie: identity.GenerateCookie(), Bind: "127.0.0.1:0", Shards: 8,
+		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Shards: 8,
 		Kinds: []node.Kind{node.NewKind(Poll, Vote.On(onVote))},
 	})
 	if err != nil {

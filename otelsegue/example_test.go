@@ -2,15 +2,13 @@ package otelsegue_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/otelsegue"
 )
@@ -24,19 +22,8 @@ func ExampleNew() {
 	spans := tracetest.NewInMemoryExporter() // a real service would use an exporter such as otlptracegrpc
 	provider := sdk.NewTracerProvider(sdk.WithSyncer(spans))
 
-	dir, err := os.MkdirTemp("", "")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir)
-
-	cookie := filepath.Join(dir, "cookie")
-	if _, err := identity.WriteCookieFile(cookie); err != nil {
-		panic(err)
-	}
-
 	n, err := node.New(node.Config{
-		App: "shop", Release: "1.0.0", CookieFile: cookie, Bind: "127.0.0.1:0", Data: "127.0.0.1:0",
+		App: "shop", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Data: "127.0.0.1:0",
 		Kinds: []node.Kind{node.NewKind(schema.MustDefine[cart]("cart", 1),
 			node.On("put", func(t *node.Turn, c *cart, m put) (cart, error) {
 				_, span := provider.Tracer("shop").Start(t.Context(), "ask the stock") // add a deadline if the work can block

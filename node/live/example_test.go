@@ -2,6 +2,7 @@ package live_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,7 +12,6 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/node/live"
 )
@@ -51,7 +51,7 @@ func boardRoutes(n *node.Node, mux *http.ServeMux) {
 // A page posts under the name that Authorize gives it, and only to the boards that Authorize allows.
 func Example() {
 	n, err := node.New(node.Config{
-		App: "boards", Release: "1.0.0", Cookie: identity.GenerateCookie(), Bind: "127.0.0.1:0", Shards: 8, Kinds: []node.Kind{Boards},
+		App: "boards", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Shards: 8, Kinds: []node.Kind{Boards},
 	})
 	if err != nil {
 		panic(err)
