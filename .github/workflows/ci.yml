@@ -19,30 +19,24 @@ jobs:
     if: github.event_name == 'push' || github.event.pull_request.head.repo.fork
     timeout-minutes: 90
     runs-on: ubuntu-24.04
-    # The scripts install Debian's packages, and start Docker and network namespaces.
-    container:
-      image: golang:1.27-bookworm
-      options: --privileged --init --shm-size 4g
-      volumes: [/tmp, /var/lib/docker] # an overlay file system cannot hold another
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # tests build the released commits
+          fetch-depth: 0 # tests build the last release, and .ci/run compares with an earlier commit
           persist-credentials: false
-      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/cache@v5
         with:
-          path: |
-            ~/.cache/go-build
-            /go/pkg/mod
+          path: ~/.cache/contained
           key: go-${{ hashFiles('.ci/rotation', '**/go.sum') }}
           restore-keys: go-
-      - run: bash .ci/run
+      - run: bash .ci/contained bash .ci/run
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: logs
           path: |
             dist/ci
+            dist/features
             dist/reach
+            dist/sick
             dist/swarm

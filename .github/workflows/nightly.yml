@@ -27,33 +27,25 @@ jobs:
       matrix:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
         include:
-          - {script: run, part: all} # a push that resolves two issues skips a group
-    timeout-minutes: 120
+          - {script: run, part: all, minutes: 360} # a push runs only one group
+    timeout-minutes: ${{ matrix.minutes || 120 }}
     runs-on: ubuntu-24.04
-    # The scripts install Debian's packages, and start Docker and network namespaces.
-    container:
-      image: golang:1.27-bookworm
-      options: --privileged --init --shm-size 4g
-      volumes: [/tmp, /var/lib/docker] # an overlay file system cannot hold another
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # tests build the released commits
+          fetch-depth: 0 # tests build the last release, and .ci/run compares with an earlier commit
           persist-credentials: false
-      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/cache/restore@v5
         with:
-          path: |
-            ~/.cache/go-build
-            /go/pkg/mod
+          path: ~/.cache/contained
           key: go-${{ hashFiles('.ci/rotation', '**/go.sum') }}
           restore-keys: go-
       - uses: actions/cache@v5
         if: matrix.part == 'kubernetes'
         with:
-          path: ~/.cache/segue
+          path: ~/.cache/contained/user/segue
           key: kubernetes-${{ hashFiles('test/platform/kubernetes/kube/**') }}
-      - run: bash ".ci/$SCRIPT" "$PART"
+      - run: bash .ci/contained bash ".ci/$SCRIPT" "$PART"
         env:
           SCRIPT: ${{ matrix.script || 'nightly' }}
           PART: ${{ matrix.part }}
@@ -63,7 +55,9 @@ jobs:
           name: ${{ matrix.part }}
           path: |
             dist/ci
+            dist/features
             dist/kubernetes
             dist/nightly
             dist/reach
+            dist/sick
             dist/swarm
