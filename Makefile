@@ -14,14 +14,21 @@ MODULES ?= otelsegue examples/integrations test/external test/platform/kubernete
 # The released commits, oldest first.
 RELEASED := $(shell cut -c -8 .ci/released)
 EXTERNAL := $(GO) -C test/external
+# Leaves out the default tests of a package that also has tests behind a tag.
+TAGGED := "$(CURDIR)/.ci/tagged"
+# With two versions, the default tests of e2e are worth running again.
+ifndef E2E_FORMER
+E2E_FLAGS := -exec '$(TAGGED) e2e'
+endif
 # Compiler flags for code that is only analyzed, or that runs for seconds.
 UNOPTIMIZED := -N -l -dwarf=false
-# Simulations that the race detector is spared: others run the same code.
-LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
-# The tests behind the tag "programs".
-PROGRAMS := ^Test(Demo|BenchCalls|BenchIsCutOff|StateOfAService|FreezeWritesSteps|FreezeMarksNewFields|FreezeRefusesInvalidKinds|Run|RunIdle|RunEnds|OnlyWithProfiles|MistypedHandlesDoNotCompile|CLIReference|ComposeKeepsAChosenDurability|Script\w+)$$
-# The packages with tests behind the tag "scenarios".
-SCENARIOS := ./test/... ./node ./node/internal/core/memlimit ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
+# The tests that "make race" runs and skips. It is spared two simulations, because others run the same code.
+RUN  ?= .
+SKIP ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
+# The packages with tests behind the tag "scenarios": those that test whole clusters, and the components.
+SIMULATED ?= ./test/scenario/service ./test/scenario/rollout ./test/scenario/storage ./test/search/...
+SCENARIOS ?= $(SIMULATED) ./node ./node/internal/core/memlimit ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cmd/segue/internal/cli
+TIMEOUT   ?= 30m
 # The tests of "make explore", "make powerloss" and "make endurance".
 SEARCHES  ?= TestExploreLarge
 STORES    ?= Embedded|PostgreSQL
@@ -79,7 +86,7 @@ help-all: ## list all targets
 
 .PHONY: build darwin test scenarios programs race e2e redeploy api versions endurance soak netns peers fuzz bench docs tutorial browser golden fmt lint tidy
 build: ## compile and vet everything for this platform
-	$(GO) build $(PKG)
+	$(GO) list -export $(PKG) >/dev/null # unlike "go build", it links no program
 	$(GO) vet $(PKG) ./.ci/replay ./.ci/stylecheck ./.ci/typecheck
 	for module in $(MODULES); do $(GO) -C $$module build ./...; done
 	[[ "$(MODULES)" != *test/platform/kubernetes* ]] || $(GO) -C test/platform/kubernetes vet -tags kubernetes .
@@ -102,10 +109,10 @@ test: ## run the default tests of all modules; they need only Go
 	[[ "$(MODULES)" != *test/external* ]] || $(EXTERNAL) test ./...
 
 scenarios: ## run the longer scenarios with whole clusters, and the small searches; they need only Go
-	$(GO) test -tags scenarios -timeout=15m $(TEST_FLAGS) $(SCENARIOS)
+	GOGC=400 $(GO) test -tags scenarios -exec '$(TAGGED) scenarios' -timeout=$(TIMEOUT) $(TEST_FLAGS) $(SCENARIOS)
 
 programs: ## run the tests that compile programs, or run the demo or a benchmark
-	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/internal/bench ./node ./test/process/docs ./test/process/ci
+	$(GO) test -tags programs -count=1 -exec '$(TAGGED) programs' ./cmd/segue/internal/cli ./cmd/segue/internal/bench ./node ./test/process/docs ./test/process/ci
 
 .PHONY: repeat
 repeat: ## run the default tests REPEATS times in orders drawn from SEED; BUSY=on adds a busy loop on each processor
@@ -120,21 +127,17 @@ RACE_TAGS ?= programs,scenarios
 # By default, each of the test programs would sleep for a second at its exit.
 # Clearing the shadow of a buffer in place is cheaper than mapping it again.
 race: export GORACE ?= atexit_sleep_ms=0 clear_shadow_mmap_threshold=4194304
-race race-build: export CGO_ENABLED = 1
+race: export CGO_ENABLED = 1
 # The uninstrumented packages would otherwise allocate without telling the detector, which then reports races on reused memory.
-race race-build: export GOEXPERIMENT = nosizespecializedmalloc
+race: export GOEXPERIMENT = nosizespecializedmalloc
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
 	packages=$$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)); [ -n "$$packages" ] || echo 'no test in $(PKG) starts a goroutine'; \
-	[ -z "$$packages" ] || $(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=45m -skip='$(LONG)' \
+	[ -z "$$packages" ] || $(GO) test $(RACE) -tags=$(RACE_TAGS) -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=45m -run='$(RUN)' -skip='$(SKIP)' \
 	  -exec '"$(CURDIR)/.ci/race-exec" env GOEXPERIMENT= CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$packages
 	for module in $(MODULES); do $(GO) -C $$module test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...; done
 
-.PHONY: race-build
-race-build: ## compile for "make race"
-	$(GO) list $(RACE) -tags=$(RACE_TAGS) -test -export $$(.ci/concurrent -tags=$(RACE_TAGS) $(PKG)) >/dev/null
-
 e2e: ## kill real processes at every step of a session
-	$(EXTERNAL) test -tags e2e -count=1 -timeout=15m -parallel=4 ./e2e
+	$(EXTERNAL) test -tags e2e $(E2E_FLAGS) -count=1 -timeout=15m -parallel=4 ./e2e
 
 versions: ## run e2e with two Segue versions; the old release is built from the commit FORMER
 	rm -rf dist/former && mkdir -p dist/former
@@ -208,7 +211,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
-	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
+	$(GO) test -tags postgres -exec '$(TAGGED) postgres' -count=1 -timeout=10m ./store/pgstore
 	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/rollout ./test/scenario/storage
 
 .PHONY: surroundings
@@ -380,7 +383,7 @@ scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and
 check: ## check what differs from upstream, or from the commit BASE, without root or Docker
 	bash .ci/check
 
-ci: ## run the required checks with the group whose turn it is, as on a new machine
+ci: ## run the required checks, the turn's group and what the changes call for, as on a new machine
 	bash .ci/run
 
 nightly: ## run the long searches, fuzzing and soak tests with fresh seeds: all PARTS, or those named ("list" prints them)

@@ -26,8 +26,7 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 
 	want := []string{
 		"make lint PKG=./a ./b ./c ./d MODULES= otelsegue",
-		"make test TEST_FLAGS=-tags=scenarios PKG= MODULES= otelsegue",
-		"make scenarios TEST_FLAGS=-cpu=1 SCENARIOS=./test/...",
+		"make test MODULES= otelsegue",
 		"make race SEED=1 RACE_TAGS= PKG=./a ./b ./c ./d MODULES= otelsegue",
 		"make chart",
 	}
@@ -68,7 +67,7 @@ func TestScriptFailsWithALateCheck(t *testing.T) {
 			m := newMachine(t, nil)
 			m.stubTools(target)
 			m.stub("gcc", "")
-			m.write(map[string]string{"deploy/helm/values.yaml": ""})
+			m.write(map[string]string{"deploy/helm/values.yaml": "", "stream/stream.go": ""})
 
 			output, ok := m.run("bash", ".ci/check")
 			if ok || !strings.Contains(output, "FAILED: "+target) || strings.Contains(output, "PASSED") {

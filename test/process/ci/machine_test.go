@@ -15,7 +15,8 @@ import (
 )
 
 // shellTools lists the only programs that a machine has, besides its stubs.
-const shellTools = "awk bash cat chmod cut dirname env find flock git grep id mkdir mktemp nice rm sed seq sleep sort tail tar timeout touch tr"
+const shellTools = "awk bash cat chmod cut dirname env find flock git grep id mkdir mktemp nice paste rm sed seq sleep sort tail tar " +
+	"timeout touch tr xargs"
 
 // A machine has a repository with the scripts, whose branch follows the branch "upstream".
 type machine struct {
@@ -37,7 +38,10 @@ func newMachine(t *testing.T, files map[string]string) *machine {
 	fleettest.Must(t, os.WriteFile(m.calls, nil, 0o600))
 
 	m.git("init", "--initial-branch=main")
-	m.write(map[string]string{".gitignore": "/dist/\n"})
+	m.write(map[string]string{
+		".gitignore": "/dist/\n", "Makefile": "MODULES ?= otelsegue test/external test/platform/kubernetes\n",
+		"otelsegue/go.mod": "", "test/external/go.mod": "", "test/platform/kubernetes/go.mod": "",
+	})
 	m.commit("Begin", files)
 
 	head, _ := m.run("git", "rev-parse", "HEAD")

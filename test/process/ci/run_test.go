@@ -19,8 +19,8 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	for section, want := range map[string][]string{
 		"lint":       {"make lint"},
 		"tests":      {"make test"},
-		"race":       {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= PKG="},
-		"race-swarm": {install + "gcc libc6-dev", "make race SEED=1 PKG=./test/search/swarm MODULES="},
+		"race-node":  {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG="},
+		"race-swarm": {install + "gcc libc6-dev", "make race SEED=1 MODULES= PKG=./test/search/swarm RUN=^TestSwarm$$"},
 		"redis":      {install + "redis-server", "make redis"},
 		"container":  {install + "docker-compose", "dockerd", "make container"},
 	} {
@@ -168,5 +168,39 @@ func TestScriptIgnoresTheCallersSelection(t *testing.T) {
 
 	if output, ok := m.run("env", "PKG=./a", "MAKEFLAGS=PKG=./a", "bash", ".ci/check"); !ok {
 		t.Errorf("a section got the caller's packages:\n%s", output)
+	}
+}
+
+func TestScriptGivesEachPackageToTheRaceDetectorOnce(t *testing.T) {
+	t.Parallel()
+
+	want := []string{"m/segue", "m/segue/cluster", "m/segue/cmd/segue", "m/segue/internal/a", "m/segue/node", "m/segue/node/internal/a"}
+
+	m := newMachine(t, nil)
+	m.stubTools("none")
+	m.stub("go", `printf '%s\n' m/segue/test/a `+strings.Join(want, " "))
+
+	output, _ := m.run("bash", ".ci/run", "race-node", "race-subsystems", "race-internal", "race-others")
+
+	got := regexp.MustCompile(`m/\S+`).FindAllString(strings.Join(m.called("make race"), " "), -1)
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("the packages are %q, want %q:\n%s", got, want, output)
+	}
+}
+
+func TestScriptLeavesOutTheDefaultTests(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, map[string]string{
+		"a_test.go": "func TestDefault(t *testing.T) {}\n",
+		"b_test.go": "//go:build (scenarios || explore) && !race\n\nfunc TestB(t *testing.T) {}\nfunc helper() {}\n",
+		"c_test.go": "//go:build e2e || scenarios\n\nfunc FuzzC(f *testing.F) {}\n",
+		"d_test.go": "//go:build !scenarios\n\nfunc TestD(t *testing.T) {}\n",
+	})
+	m.stub("program", "")
+
+	output, _ := m.run("bash", ".ci/tagged", "scenarios", "program", "-test.v")
+	if diff := cmp.Diff([]string{"program -test.run=^(TestB|FuzzC)$ -test.v"}, m.called("program")); diff != "" {
+		t.Errorf("calls (-want +got):\n%s\n%s", diff, output)
 	}
 }

@@ -21,7 +21,7 @@ var nightlyOnly = regexp.MustCompile(
 const nightlyModule = "test/platform/kubernetes"
 
 var (
-	makeVariable  = regexp.MustCompile(`(?m)^([A-Z_]+) *[?:]= *(.*)$`)
+	makeVariable  = regexp.MustCompile(`(?m)^([A-Z0-9_]+) *[?:]= *(.*)$`)
 	makeReference = regexp.MustCompile(`\$\([^()]*\)`)
 	shellWord     = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|[^\s;&|])+|[;&|\n]`)
 	testName      = regexp.MustCompile(`^(Test|Fuzz)([^a-z]|$)`)
@@ -33,6 +33,7 @@ type goTest struct {
 	module    string
 	tags      []string
 	run, skip string
+	tagged    bool // it leaves out the default tests, with .ci/tagged
 }
 
 // A testFunc is a top-level test.
@@ -45,7 +46,7 @@ func (g goTest) selects(t *testing.T, f testFunc) bool {
 	inPackages := slices.ContainsFunc(g.packages, func(pattern string) bool {
 		tree, recursive := strings.CutSuffix(pattern, "...")
 
-		return dir == pattern || (recursive && strings.HasPrefix(dir+"/", tree))
+		return dir == pattern || (recursive && strings.HasPrefix(dir+"/", tree) && !strings.HasPrefix(dir, ".ci/"))
 	})
 
 	if f.module != g.module || !inPackages || !regexp.MustCompile(g.run).MatchString(f.name) {
@@ -56,11 +57,17 @@ func (g goTest) selects(t *testing.T, f testFunc) bool {
 		return false
 	}
 
+	return f.compiles(t, g.tags) && (!g.tagged || !f.compiles(t, nil))
+}
+
+func (f testFunc) compiles(t *testing.T, tags []string) bool {
+	t.Helper()
+
 	linux := build.Default
 	linux.GOOS = "linux"
-	linux.BuildTags = g.tags
+	linux.BuildTags = tags
 
-	compiled, err := linux.MatchFile(dir, path.Base(f.file))
+	compiled, err := linux.MatchFile(path.Split(f.file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,6 +124,8 @@ func parseGoTest(words []string) (goTest, bool) {
 			g.tags = append(g.tags, "race")
 		case flag == "-run":
 			g.run, _, _ = strings.Cut(value, "/") // the rest selects subtests
+		case flag == "-exec":
+			g.tagged = strings.Contains(value, ".ci/tagged ")
 		case flag == "-skip":
 			g.skip = value
 		case strings.HasPrefix(flag, "./"):
@@ -225,6 +234,29 @@ func TestEverySuiteRuns(t *testing.T) {
 
 		if !slices.ContainsFunc(commands[script], func(g goTest) bool { return g.selects(t, f) }) {
 			t.Errorf("%s: no command of %s selects %s; check the tags, packages and -run patterns in the Makefile", f.file, script, f.name)
+		}
+	}
+}
+
+// The race detector aside, a suite must not run the default tests of its packages again.
+func TestDefaultTestsRunOnce(t *testing.T) {
+	commands := slices.DeleteFunc(goTests(t, ".ci/run"), func(g goTest) bool { return slices.Contains(g.tags, "race") })
+
+	for _, f := range testFuncs(t) {
+		if !f.compiles(t, nil) {
+			continue
+		}
+
+		runs := 0
+
+		for _, g := range commands {
+			if g.selects(t, f) {
+				runs++
+			}
+		}
+
+		if runs > 1 {
+			t.Errorf("%s: %d commands of .ci/run select %s; give the suite's command a -run pattern or $(TAGGED)", f.file, runs, f.name)
 		}
 	}
 }

@@ -1,10 +1,10 @@
 package docs_test
 
 import (
-	"maps"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -22,7 +22,7 @@ func invocations(t *testing.T, script string) map[string][]string {
 	code := regexp.MustCompile(`(?m)(^|\s)#.*`).ReplaceAllString(read(t, script), "")
 	calls := map[string][]string{}
 
-	for _, m := range regexp.MustCompile(`\bmake ([a-z0-9][a-z0-9-]*)((?: +[A-Z]+=(?:'[^']*'|"[^"]*"|\S)+)*)`).FindAllStringSubmatch(code, -1) {
+	for _, m := range regexp.MustCompile(`\bmake ([a-z0-9][a-z0-9-]*)((?: +[A-Z_]+=(?:'[^']*'|"[^"]*"|\S)*)*)`).FindAllStringSubmatch(code, -1) {
 		calls[m[1]] = append(calls[m[1]], m[2])
 	}
 
@@ -80,53 +80,94 @@ func TestSeedsAreFixedInCIAndFreshAtNight(t *testing.T) {
 	}
 }
 
-// With [TestEverySuiteRuns], this shows that each test runs always, in one group or nightly.
+// A suite is a row of .ci/suites.
+type suite struct {
+	name, group, check string
+	cost               int
+	paths              []string
+}
+
+func suites(t *testing.T) (all []suite) {
+	t.Helper()
+
+	for _, row := range regexp.MustCompile(`(?m)^([^#\s]+) +(\S+) +(\S+) *(\S*)(.*)$`).FindAllStringSubmatch(read(t, ".ci/suites"), -1) {
+		s := suite{name: row[1], group: row[2], check: row[4], paths: strings.Fields(row[5])}
+		if s.cost, _ = strconv.Atoi(row[3]); s.cost < 1 && s.check != "night" {
+			t.Errorf(".ci/suites: %s has the cost %q, want a positive number", s.name, row[3])
+		}
+
+		all = append(all, s)
+	}
+
+	return all
+}
+
+// With [TestEverySuiteRuns], this shows that each test runs always, nightly, or within maxGroups turns.
 func TestEverySectionRunsAlwaysOrInOneGroup(t *testing.T) {
-	const maxGroups = 4
+	const maxGroups = 16
 
-	ungrouped := matches(`(?m)^ *section (\S+) \d`, read(t, ".ci/run"))
-	groups := map[string]bool{}
+	unlisted := matches(`(?m)^ *section (\S+) \d`, read(t, ".ci/run"))
 
-	for _, row := range regexp.MustCompile(`(?m)^(group-\S+) +(.*)$`).FindAllStringSubmatch(read(t, ".ci/rotation"), -1) {
-		groups[row[1]] = true
+	var always []string
 
-		for name := range strings.FieldsSeq(row[2]) {
-			if !ungrouped[name] {
-				t.Errorf(".ci/rotation: %s is listed twice, or is not a section of .ci/run", name)
-			}
+	for _, s := range suites(t) {
+		if s.check == "night" {
+			continue
+		}
 
-			delete(ungrouped, name)
+		if !unlisted[s.name] {
+			t.Errorf(".ci/suites: %s is listed twice, or is not a section of .ci/run", s.name)
+		}
+
+		delete(unlisted, s.name)
+
+		if group, _ := strconv.Atoi(s.group); s.group == "always" {
+			always = append(always, s.name)
+		} else if group < 1 || group > maxGroups {
+			t.Errorf(".ci/suites: %s is in the group %q, want 1 to %d", s.name, s.group, maxGroups)
 		}
 	}
 
-	if len(groups) > maxGroups {
-		t.Errorf(".ci/rotation has %d groups, want at most %d", len(groups), maxGroups)
+	for name := range unlisted {
+		t.Errorf(".ci/suites lacks the section %s, so no turn runs it", name)
 	}
 
-	always := []string{"api", "build", "demo-released", "e2e", "features", "lint", "scenarios", "sick", "swarm", "tests", "tutorial"}
-	if got := slices.Sorted(maps.Keys(ungrouped)); !slices.Equal(got, always) {
-		t.Errorf("the sections in no group of .ci/rotation are %q, want %q", got, always)
+	if want := []string{"build", "api", "lint", "tests", "swarm", "sick", "e2e", "demo-released"}; !slices.Equal(always, want) {
+		t.Errorf("the sections that always run are %q, want %q", always, want)
 	}
 }
 
-// A path that is moved, or a section that is renamed, must not silently drop out of "make check".
-func TestSuitesOfChangedPathsExist(t *testing.T) {
-	rows := regexp.MustCompile(`(?m)^([^#\s]+) +(\S+) +(.*)$`).FindAllStringSubmatch(read(t, ".ci/suites"), -1)
-	if len(rows) == 0 {
-		t.Fatal(".ci/suites has no row")
+func TestEveryGroupFitsTheBudget(t *testing.T) {
+	const budget = 60
+
+	if got := matches(`(?m)^budget +(\d+)$`, read(t, ".ci/rotation")); len(got) != 1 || !got[strconv.Itoa(budget)] {
+		t.Errorf(".ci/rotation has the budget %v, want %d", got, budget)
 	}
 
-	scripts := map[string]string{"here": ".ci/run", "ci": ".ci/run", "night": ".ci/nightly"}
+	costs := map[string]int{}
+	for _, s := range suites(t) {
+		costs[s.group] += s.cost
+	}
 
-	for _, row := range rows {
-		name, script := row[1], scripts[row[2]]
-		if script == "" || !strings.Contains(read(t, script), "section "+name+" ") {
-			t.Errorf(".ci/suites: %s is not a section of the script that the mark %q stands for", name, row[2])
+	for group, cost := range costs {
+		if total := costs["always"] + cost; group != "always" && total > budget {
+			t.Errorf("group %s costs %d CPU minutes with the sections that always run, want at most %d", group, total, budget)
+		}
+	}
+}
+
+// A path that is moved, or a section that is renamed, must not silently drop out of the selection by changed paths.
+func TestSuitesOfChangedPathsExist(t *testing.T) {
+	scripts := map[string]string{"": ".ci/run", "here": ".ci/run", "ci": ".ci/run", "night": ".ci/nightly"}
+
+	for _, s := range suites(t) {
+		if script := scripts[s.check]; script == "" || !strings.Contains(read(t, script), "section "+s.name+" ") {
+			t.Errorf(".ci/suites: %s is not a section of the script that the mark %q stands for", s.name, s.check)
 		}
 
-		for path := range strings.FieldsSeq(row[3]) {
+		for _, path := range s.paths {
 			if _, err := os.Stat(path); err != nil {
-				t.Errorf(".ci/suites: %s: %v", name, err)
+				t.Errorf(".ci/suites: %s: %v", s.name, err)
 			}
 		}
 	}
