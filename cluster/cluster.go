@@ -28,17 +28,13 @@ import (
 	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
-// Versions of the protocol between nodes that this release speaks.
-const (
-	protoMin = 1
-	protoMax = 10
-)
-
 // A Cluster is one node's control plane. It is safe for concurrent use.
 type Cluster struct {
 	cfg   Config
 	id    segue.NodeID
 	start uint64 // random token that identifies this run of the node
+
+	protocols protocolRange
 
 	store     *consensus.Store
 	raft      *consensus.Raft
@@ -105,7 +101,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 
 	c := &Cluster{
-		cfg: cfg.withDefaults(), leaving: map[segue.NodeID]time.Time{}, entered: make(chan struct{}),
+		cfg: cfg.withDefaults(), protocols: ownProtocols, leaving: map[segue.NodeID]time.Time{}, entered: make(chan struct{}),
 		wakeVoters: make(chan struct{}, 1), wakeDuties: make(chan struct{}, 1), wakeLease: make(chan struct{}, 1),
 		opens: semaphore.NewWeighted(allOpens), admissions: admissions{began: map[segue.NodeID]time.Time{}},
 	}

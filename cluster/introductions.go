@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
@@ -20,8 +20,8 @@ type introductions struct {
 
 	mu     sync.Mutex // guards the fields below, and calls of tell
 	starts map[segue.NodeID]uint64
-	legacy map[segue.NodeID]bool // nodes whose version of Segue cannot run as an observer
-	left   []uint64              // start tokens of the nodes that left most recently
+	older  map[segue.NodeID]uint64 // start tokens of the runs that were refused for their version of Segue
+	left   []uint64                // start tokens of the nodes that left most recently
 }
 
 func newIntroductions(tell func(node segue.NodeID, said map[string][]byte)) *introductions {
@@ -29,7 +29,7 @@ func newIntroductions(tell func(node segue.NodeID, said map[string][]byte)) *int
 		tell = func(segue.NodeID, map[string][]byte) {}
 	}
 
-	return &introductions{tell: tell, starts: map[segue.NodeID]uint64{}, legacy: map[segue.NodeID]bool{}}
+	return &introductions{tell: tell, starts: map[segue.NodeID]uint64{}, older: map[segue.NodeID]uint64{}}
 }
 
 func (i *introductions) came(peer *transport.Intro) {
@@ -39,12 +39,6 @@ func (i *introductions) came(peer *transport.Intro) {
 	if !slices.Contains(i.left, peer.Start) {
 		i.starts[peer.Node] = peer.Start
 		i.tell(peer.Node, peer.Ext)
-
-		if _, observes := peer.Ext[extObserver]; observes {
-			delete(i.legacy, peer.Node)
-		} else {
-			i.legacy[peer.Node] = true
-		}
 	}
 }
 
@@ -56,13 +50,24 @@ func (i *introductions) start(node segue.NodeID) uint64 {
 	return i.starts[node]
 }
 
-// nonObservers returns the nodes that are known to be unable to pull the log as observers, and so must be in
-// Raft's configuration.
-func (i *introductions) nonObservers() []segue.NodeID {
+// refuse records the handshake of a node whose version of Segue is too old.
+func (i *introductions) refuse(peer *transport.Intro) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	return slices.Collect(maps.Keys(i.legacy))
+	if len(i.older) >= ownership.MaxMembers { // the nodes that still run shake hands again
+		clear(i.older)
+	}
+
+	i.older[peer.Node] = peer.Start
+}
+
+// refused reports whether [introductions.refuse] has recorded a run of a node.
+func (i *introductions) refused(node segue.NodeID, start uint64) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+
+	return i.older[node] == start
 }
 
 // follow withdraws the handshake of the member that a log entry removes, if any. It matches by start token,
@@ -81,7 +86,6 @@ func (i *introductions) went(node segue.NodeID, start uint64) {
 
 	if i.starts[node] == start {
 		delete(i.starts, node)
-		delete(i.legacy, node)
 		i.tell(node, nil)
 	}
 }

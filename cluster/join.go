@@ -101,6 +101,10 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 		return err
 	}
 
+	if err := j.checkVersions(ctx); err != nil {
+		return err
+	}
+
 	if j.c.branch.mustYield() {
 		return errSuperseded
 	}

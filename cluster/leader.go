@@ -206,6 +206,7 @@ func (w *work) duties(ctx context.Context) {
 
 		if formed && !partitioned {
 			w.report(t)
+			w.c.hearOlderMembers(t)
 			cmds = w.decide(w.c.profiles.annotate(t))
 		}
 	})

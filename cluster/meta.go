@@ -37,7 +37,7 @@ func (c *Cluster) intro() transport.Intro {
 
 	return transport.Intro{
 		ClusterID: id, Generation: generation, Node: c.id, Name: c.cfg.Name.String(), Start: c.start,
-		ProtoMin: protoMin, ProtoMax: protoMax, Build: segue.Version, Ext: c.introExt(),
+		ProtoMin: uint32(c.protocols.min), ProtoMax: uint32(c.protocols.max), Build: c.protocols.build, Ext: c.introExt(),
 	}
 }
 
@@ -46,7 +46,7 @@ func (c *Cluster) meta() gossip.Meta {
 	id, _ := c.identityOfCluster()
 
 	m := gossip.Meta{
-		Node: c.id, Release: c.cfg.Name.Release, ProtoMin: protoMin, ProtoMax: protoMax,
+		Node: c.id, Release: c.cfg.Name.Release, ProtoMin: c.protocols.min, ProtoMax: c.protocols.max,
 		Expect: uint8(c.cfg.Expect), DataPort: c.advertisedDataPort(),
 	}
 	copy(m.Cluster[:], id[:])

@@ -12,13 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
-
-// extObserver is the handshake entry of a node that can follow the log from outside Raft's configuration. It is
-// part of the wire format.
-const extObserver = "observer"
 
 const (
 	relayHold    = 250 * time.Millisecond // an idle pull is answered after this, as a heartbeat; Raft's timeout is 1 s
@@ -40,33 +35,13 @@ type pulledBody struct {
 	Servers []segue.NodeID        `msgpack:"s,omitempty"`
 }
 
-// standbyLimit returns how many nonvoters Raft's configuration should have. It returns 0, which means no limit,
-// while any member runs Segue 0.1.0, which does not support observers.
-func (c *Cluster) standbyLimit() int {
-	limit := voters.Standbys
-	legacy := c.intros.nonObservers()
-
-	c.machine.View(func(t *ownership.Table) {
-		if slices.ContainsFunc(legacy, func(id segue.NodeID) bool { return t.Live(id, t.Members[id].Inc) }) {
-			limit = 0
-		}
-	})
-
-	return limit
-}
-
 // addToRaft adds a joining node to the configuration, unless it will be an observer.
 func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
 	if c.inRaft(node) {
 		return nil // saves a barrier; if the node's removal is in flight, it is added again as a member
 	}
 
-	limit := c.standbyLimit()
-	if limit == 0 || slices.Contains(c.intros.nonObservers(), node) {
-		return c.raft.AddNonvoter(ctx, node)
-	}
-
-	return c.raft.AddStandby(ctx, node, limit)
+	return c.raft.AddStandby(ctx, node, voters.Standbys)
 }
 
 var opPull = op[pullBody, pulledBody]{code: codePull}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -18,8 +19,12 @@ import (
 // of the wire format.
 const extLog = "log"
 
-// introduce adds two entries to this node's handshake: extLog, and extObserver, which says that it can run as an
-// observer.
+// extObserver is an empty handshake entry. It is part of the wire format.
+//
+// Kept for 0.7.0: its leader keeps every member in Raft's configuration while one lacks this entry.
+const extObserver = "observer"
+
+// introduce adds extLog and extObserver to this node's handshake.
 func (c *Cluster) introduce() error {
 	last, err := c.store.Last()
 	if err != nil {
@@ -75,7 +80,7 @@ func (e *peerError) Error() string {
 // Unwrap returns the error whose code is sent to the peer.
 func (*peerError) Unwrap() error { return segue.ErrFenced }
 
-// checkPeer refuses a peer that a recovery from quorum loss excluded, or that runs on a copy of a data directory. It
+// checkPeer refuses a peer that is too old, that a recovery from quorum loss excluded, or that runs on a copy of a data directory. It
 // accepts other members of an older generation, because they are about to adopt the current one. It also accepts
 // peers of a newer generation, from which this node learns whether it is still a member.
 //
@@ -86,7 +91,7 @@ func (c *Cluster) checkPeer(proto string, peer transport.Intro) error {
 		return &peerError{fmt.Sprintf("%s and %s run on the same data directory or copies of it", peer.Name, c.cfg.Name)}
 	}
 
-	if err := c.checkGeneration(&peer); err != nil {
+	if err := cmp.Or(c.checkVersion(&peer), c.checkGeneration(&peer)); err != nil {
 		return err
 	}
 

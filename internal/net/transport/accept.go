@@ -164,11 +164,7 @@ func (t *Transport) authenticate(ctx context.Context, raw net.Conn, deadline tim
 
 // authorize checks the peer's introduction, admits the connection and returns the service for its protocol.
 func (t *Transport) authorize(c *Conn, own Intro, certified segue.NodeID) (service, error) {
-	if err := agree(own, c.peer, certified); err != nil {
-		return service{}, err
-	}
-
-	if err := t.cfg.Check(c.proto, c.peer); err != nil {
+	if err := agree(own, c.peer, certified, func(peer Intro) error { return t.cfg.Check(c.proto, peer) }); err != nil {
 		return service{}, err
 	}
 

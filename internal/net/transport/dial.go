@@ -176,12 +176,7 @@ func (t *Transport) introduce(ctx context.Context, raw net.Conn, node segue.Node
 		return nil, explain(err)
 	}
 
-	err = agree(own, peer, certified)
-	if err == nil {
-		err = t.cfg.Check(proto, peer)
-	}
-
-	if err != nil {
+	if err := agree(own, peer, certified, func(peer Intro) error { return t.cfg.Check(proto, peer) }); err != nil {
 		return nil, because(Reason(segue.CodeOf(err)), err)
 	}
 

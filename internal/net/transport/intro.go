@@ -35,7 +35,7 @@ type Intro struct {
 	// ProtoMin and ProtoMax are the inclusive range of protocol versions that the node supports.
 	ProtoMin uint32 `msgpack:"proto_min"`
 	ProtoMax uint32 `msgpack:"proto_max"`
-	// Build is the version of Segue, for display only.
+	// Build is the version of Segue.
 	Build string `msgpack:"build"`
 	// Ext holds extensions from later releases and from users of this package.
 	Ext map[string][]byte `msgpack:"ext,omitempty"`
@@ -65,8 +65,9 @@ func (i Intro) validate() error {
 	return nil
 }
 
-// agree checks the peer's introduction against this node's, and against the node ID in the peer's certificate.
-func agree(own, peer Intro, certified segue.NodeID) error {
+// agree checks the peer's introduction against this node's, against the node ID in the peer's certificate, and with check.
+// That precedes the comparison of protocol versions, so that it can explain a difference.
+func agree(own, peer Intro, certified segue.NodeID, check func(Intro) error) error {
 	if err := peer.validate(); err != nil {
 		return err
 	}
@@ -79,6 +80,10 @@ func agree(own, peer Intro, certified segue.NodeID) error {
 	if own.ClusterID != none && peer.ClusterID != none && own.ClusterID != peer.ClusterID {
 		return fmt.Errorf("%w: %s has cluster ID %x, %s has %x", segue.ErrWrongCluster,
 			own.Name, own.ClusterID, peer.Name, peer.ClusterID)
+	}
+
+	if err := check(peer); err != nil {
+		return err
 	}
 
 	if own.ProtoMax < peer.ProtoMin || peer.ProtoMax < own.ProtoMin {

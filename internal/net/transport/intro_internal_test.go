@@ -143,7 +143,7 @@ func TestAgreeOnVersions(t *testing.T) {
 		{of(1, 2), of(3, 4), 0},
 		{of(3, 4), of(1, 2), 0},
 	} {
-		err := agree(c.own, c.peer, node)
+		err := agree(c.own, c.peer, node, func(Intro) error { return nil })
 		if errors.Is(err, segue.ErrUnsupported) != (c.version == 0) {
 			t.Errorf("agree(%d to %d, %d to %d) = %v, want version %d", c.own.ProtoMin, c.own.ProtoMax,
 				c.peer.ProtoMin, c.peer.ProtoMax, err, c.version)

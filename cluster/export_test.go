@@ -1,0 +1,7 @@
+package cluster
+
+// Impersonate makes a node that has not run yet introduce itself as a released version of Segue. All of those spoke protocol 1.
+func (c *Cluster) Impersonate(version string, protocol uint16) {
+	c.protocols = protocolRange{min: 1, max: protocol, build: version}
+	c.refreshMeta()
+}

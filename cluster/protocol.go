@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/net/transport"
+)
+
+// previousVersion is the oldest version of Segue with which this one shares a cluster.
+const previousVersion = "0.7.0"
+
+// upgradeAdvice names the two ways from an older version of Segue to this one.
+const upgradeAdvice adviceError = "deploy Segue " + previousVersion + " first, or stop all nodes and start them on the same data directories"
+
+// A protocolRange is the inclusive range of the protocol versions that a node speaks, and its version of Segue.
+type protocolRange struct {
+	min, max uint16
+	build    string
+}
+
+// ownProtocols has the protocols of the previous version and of this one.
+var ownProtocols = protocolRange{min: 10, max: 11, build: segue.Version}
+
+// excludes reports whether a handshake is that of a version before [previousVersion].
+//
+// Kept for 0.7.0: it has no protocol of its own, so only its build tells it from the version before it.
+func (p protocolRange) excludes(peer *transport.Intro) bool {
+	return peer.ProtoMax < uint32(p.min) || (peer.ProtoMax == uint32(p.min) && peer.Build != previousVersion)
+}
+
+// checkVersion refuses the handshake of an older node. The code is not [segue.ErrUnsupported], which such a node would take for
+// an answer to its request.
+func (c *Cluster) checkVersion(peer *transport.Intro) error {
+	if !c.protocols.excludes(peer) {
+		return nil
+	}
+
+	c.intros.refuse(peer)
+
+	return fmt.Errorf("%w: %w", olderError(peer.Name), segue.ErrRetry)
+}
+
+func olderError(name string) error {
+	return fmt.Errorf("%s runs a version of Segue before %s, which cannot share a cluster with Segue %s: %w",
+		name, previousVersion, segue.Version, upgradeAdvice)
+}
+
+// olderPeers returns the live nodes in gossip that are known to run a version before [previousVersion].
+func (c *Cluster) olderPeers() []gossip.Member {
+	return slices.DeleteFunc(c.gossip.Members(), func(m gossip.Member) bool {
+		return !m.Status.Live() || (m.Meta.ProtoMax >= c.protocols.min && !c.intros.refused(m.Node, m.Start))
+	})
+}
+
+// hearOlderMembers keeps the leader from suspending or fencing the older members that still run. They cannot renew their
+// leases here, but their memory may hold the only copy of a shard.
+func (c *Cluster) hearOlderMembers(t *ownership.Table) {
+	for _, peer := range c.olderPeers() {
+		if m := t.Members[peer.Node]; m.Start == peer.Start {
+			c.leases.Hear(&m, math.MaxInt64, c.cfg.Clock())
+		}
+	}
+}
+
+// checkVersions returns an error while an older node runs that is a member, or a candidate to form the cluster. This node
+// could not reach its shards, and by turning ready would let an orchestrator stop it. An older node that the local table
+// shows to be no member cannot become one, and is ignored.
+func (j *joiner) checkVersions(ctx context.Context) error {
+	j.greetUnknownVersions(ctx)
+
+	for _, peer := range j.c.olderPeers() {
+		outside := !inCluster(peer) && slices.ContainsFunc(j.gossip.Members(), inCluster)
+
+		j.c.machine.View(func(t *ownership.Table) {
+			if m := t.Members[peer.Node]; t.Formed() {
+				outside = m.Fenced || m.Start != peer.Start
+			}
+		})
+
+		if !outside {
+			return olderError(peer.Name.String())
+		}
+	}
+
+	return nil
+}
+
+// greetUnknownVersions exchanges handshakes with the live peers whose gossip does not tell whether they are older.
+//
+// Kept for 0.7.0: see [protocolRange.excludes].
+func (j *joiner) greetUnknownVersions(ctx context.Context) {
+	var greeting sync.WaitGroup
+
+	for _, m := range j.gossip.Members() {
+		if m.Status.Live() && m.Meta.ProtoMax == j.c.protocols.min && j.c.intros.start(m.Node) != m.Start && !j.c.intros.refused(m.Node, m.Start) {
+			greeting.Go(func() { _ = j.c.Greet(ctx, m.Node) }) // the handshake records its outcome
+		}
+	}
+
+	greeting.Wait()
+}
