@@ -57,8 +57,7 @@ type renewBody struct {
 	// Kept lists the shards that incarnation KeptInc checkpointed; see [Config].Kept.
 	Kept    []segue.ShardID   `msgpack:"k,omitempty"`
 	KeptInc segue.Incarnation `msgpack:"ki,omitempty"`
-	// Mirrored are those of the shards in Counts that should have a mirror. It is sent only once the command level
-	// has reached [ownership.LevelMirrors], because older leaders do not know the field.
+	// Mirrored are those of the shards in Counts that should have a mirror.
 	Mirrored []segue.ShardID `msgpack:"m,omitempty"`
 }
 

@@ -299,7 +299,28 @@ func (j *joiner) join(ctx context.Context) error {
 			j.c.DataAddr(), err)
 	}
 
+	if err := j.raiseLevel(ask); err != nil {
+		return fmt.Errorf("join: raise the command level: %w", err)
+	}
+
 	return j.c.becomeMember(inc)
+}
+
+// raiseLevel enables all commands before this node serves.
+//
+// Kept for 0.7.0: as the leader, it raises the level only for its own commands.
+func (j *joiner) raiseLevel(ctx context.Context) error {
+	var level uint32
+
+	j.c.machine.View(func(t *ownership.Table) { level = t.Level })
+
+	if level >= ownership.MaxLevel {
+		return nil
+	}
+
+	r, err := j.c.Propose(ctx, ownership.SetLevel{Level: ownership.MaxLevel})
+
+	return errors.Join(err, r.Err())
 }
 
 // declareAutomatic writes the note [notes.Automatic]. It precedes the Join, so that no table shows the member without it.

@@ -279,6 +279,10 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return []ownership.Command{history.Mark()}
 	}
 
+	if t.Level < ownership.MaxLevel { // the level of a new cluster, or of one that an earlier version formed
+		return []ownership.Command{ownership.SetLevel{Level: ownership.MaxLevel}}
+	}
+
 	absent := w.succeed(t)
 	if len(absent.Fences) > 0 {
 		return absent.Fences

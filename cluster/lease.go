@@ -179,12 +179,7 @@ func (c *Cluster) renewal(ctx context.Context) *renewBody {
 	}
 
 	if c.cfg.Mirrored != nil {
-		known := false
-		c.machine.View(func(t *ownership.Table) { known = t.Level >= ownership.LevelMirrors })
-
-		if known {
-			body.Mirrored = c.cfg.Mirrored()
-		}
+		body.Mirrored = c.cfg.Mirrored()
 	}
 
 	return body

@@ -61,7 +61,7 @@ func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait er
 			switch known := c.evidenceOf(&owner); {
 			case c.leases.RenewedSince(&owner, asked) && !known.Withdrawn:
 			case c.rejoins(&owner):
-				cmds = append(cmds, succession.Suspension(t, &owner, succession.Aborts(t, owner.Node, &known))...)
+				cmds = append(cmds, succession.Suspension(&owner, succession.Aborts(t, owner.Node, &known))...)
 			default:
 				wait = fmt.Errorf("checking whether %s, whose shards this node mirrored, is running: %w", owner.Name, segue.ErrRetry)
 			}

@@ -8,10 +8,7 @@ import (
 // suspend returns the commands that suspend hosts which have withdrawn or whose leases have expired, and resume those
 // that are in contact again.
 func (w *work) suspend(t *ownership.Table) []ownership.Command {
-	var (
-		cmds  []ownership.Command
-		ready = t.Level >= ownership.LevelSuspend
-	)
+	var cmds []ownership.Command
 
 	for _, id := range sorted(t.Members) {
 		m := t.Members[id]
@@ -26,14 +23,9 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 			}
 		case id == w.c.id:
 		case w.inquiries.doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
-		case ready && w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
+		case w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
 			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})
-		case !ready && (w.c.leases.Expired(&m, w.c.leases.now()) || w.c.DiskAllowance() >= w.c.cfg.Lease):
-			// On slow disks the level rises in advance, because that commit would prolong a failover.
-			if t.Behind(ownership.LevelSuspend) == "" {
-				return []ownership.Command{ownership.SetLevel{Level: ownership.LevelSuspend}}
-			}
 		}
 	}
 

@@ -82,9 +82,6 @@ type Arbiter interface {
 type Recorder interface {
 	// Quarantine separates a process from a moving shard, and reports whether it did.
 	Quarantine(ctx context.Context, s segue.SessionID, shard segue.ShardID, process segue.Address, reason string) (done bool, err error)
-	// Divide raises the cluster's command level, if necessary, so that Quarantine can be used. It fails unless all
-	// nodes support quarantine.
-	Divide(ctx context.Context) error
 	// Hold keeps a shard on this node.
 	Hold(ctx context.Context, shard segue.ShardID, reason, process string) error
 	// ReportLoss records a loss.

@@ -2,7 +2,6 @@ package handoff
 
 import (
 	"context"
-	"errors"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -52,9 +51,6 @@ func (n *testNode) Quarantine(
 
 	return err == nil && done[0], err
 }
-
-// Divide implements [Arbiter] without changing the cluster's level.
-func (*testNode) Divide(context.Context) error { return errors.ErrUnsupported }
 
 // Hold implements [Arbiter].
 func (n *testNode) Hold(_ context.Context, shard segue.ShardID, reason, process string) error {

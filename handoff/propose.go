@@ -139,11 +139,7 @@ func (x *session) stillCommitting(batch []ShardTally) []ShardTally {
 // abort proposes to abort a shard's session, and retries until the outcome is known. The caller holds the shard's
 // lock.
 func (d *Driver) abort(shard segue.ShardID, e Effect) {
-	// If a single process keeps the shard from moving, and the cluster's command level does not allow quarantine
-	// yet, Divide tries to raise the level before the whole shard is held.
-	v := d.slots[shard].replica.BorrowView()
-	undivided := e.Process.Kind != "" && !v.Divisible && v.Process.Kind == ""
-	mirrored := v.MirrorSession != 0
+	mirrored := d.slots[shard].replica.BorrowView().MirrorSession != 0
 
 	d.spawn(func(ctx context.Context) {
 		if e.Hold {
@@ -153,10 +149,6 @@ func (d *Driver) abort(shard segue.ShardID, e Effect) {
 			}
 
 			d.retryProposal(ctx, func(ctx context.Context) error {
-				if undivided && d.cfg.Arbiter.Divide(ctx) == nil {
-					return nil // the next session quarantines the process
-				}
-
 				return d.cfg.Arbiter.Hold(ctx, shard, e.Detail, process)
 			})
 		}

@@ -96,7 +96,7 @@ func (d *decider) fence(node segue.NodeID, reason string) {
 
 	if m := d.t.Members[node]; OwnerInDoubt(d.t, d.ev, node, true) {
 		if !m.Suspended { // a suspension releases the shards that m owns with a mirror, and any mirror whose fence waits for m
-			d.Fences = append(d.Fences, Suspension(d.t, &m, nil)...)
+			d.Fences = append(d.Fences, Suspension(&m, nil)...)
 		}
 
 		return

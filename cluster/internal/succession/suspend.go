@@ -9,15 +9,7 @@ import (
 )
 
 // Suspension returns the commands that suspend a member which no longer serves, after the given aborts of its sessions.
-func Suspension(t *ownership.Table, m *ownership.Member, aborts []ownership.Command) []ownership.Command {
-	if t.Level < ownership.LevelSuspend {
-		if t.Behind(ownership.LevelSuspend) != "" {
-			return nil
-		}
-
-		aborts = append(aborts, ownership.SetLevel{Level: ownership.LevelSuspend})
-	}
-
+func Suspension(m *ownership.Member, aborts []ownership.Command) []ownership.Command {
 	return append(aborts, ownership.Suspend{Node: m.Node, Inc: m.Inc})
 }
 
@@ -29,10 +21,10 @@ func SuspendWithdrawn(t *ownership.Table, m *ownership.Member) []ownership.Comma
 
 	// If all hosts stop, no target takes over. A later abort would need a Resume.
 	if len(placement.Eligible(t, placement.Any)) == 0 {
-		return Suspension(t, m, t.AbortHandoffs(m.Node))
+		return Suspension(m, t.AbortHandoffs(m.Node))
 	}
 
-	return Suspension(t, m, nil)
+	return Suspension(m, nil)
 }
 
 // MirroredOwners returns the serving owners whose shards a member has on its own disk, in an embedded store or a checkpoint.
@@ -63,10 +55,6 @@ func MirroredOwners(t *ownership.Table, mirror segue.NodeID, checkpointed bool) 
 // OwnerInDoubt reports whether the fence of a mirror must wait, because one of its [MirroredOwners] may have ended
 // and is not suspended yet. Like a Join, the fence would leave no proof that the mirror's copy is current.
 func OwnerInDoubt(t *ownership.Table, ev *Evidence, mirror segue.NodeID, checkpointed bool) bool {
-	if t.Level < ownership.LevelSuspend && t.Behind(ownership.LevelSuspend) != "" {
-		return false
-	}
-
 	return slices.ContainsFunc(MirroredOwners(t, mirror, checkpointed), func(owner ownership.Member) bool {
 		return new(ev.Members[owner.Node]).mayHaveEnded()
 	})

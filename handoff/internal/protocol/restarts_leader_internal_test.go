@@ -192,10 +192,10 @@ func (s *site) prepareJoin(x int) {
 	for _, owner := range leader.MirroredOwners(s.log.Table, nodeID(x), s.nodes[x].announced) {
 		switch y := indexOf(owner.Node); {
 		case s.nodes[y].gone:
-			s.commit(leader.Suspension(s.log.Table, &owner, nil)...)
+			s.commit(leader.Suspension(&owner, nil)...)
 		case s.nodes[y].down: // it asks to join too
 			s.nodes[y].announced = s.checkpointed(y)
-			s.commit(leader.Suspension(s.log.Table, &owner, s.aborts(y))...)
+			s.commit(leader.Suspension(&owner, s.aborts(y))...)
 		}
 	}
 

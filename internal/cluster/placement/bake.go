@@ -37,7 +37,7 @@ func keepBakeMirrors(t *ownership.Table, moves []ownership.Move) []ownership.Com
 		}
 	}
 
-	if len(kept) == 0 || t.Level < ownership.LevelMirrors {
+	if len(kept) == 0 {
 		return nil
 	}
 

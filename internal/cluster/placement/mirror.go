@@ -19,10 +19,6 @@ import (
 // than the owner, because a failover would return the shard to that release. The old mirror stays until the owner has
 // synchronized the replacement, except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
 func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)) []ownership.Command {
-	if t.Level < ownership.LevelMirrors {
-		return nil
-	}
-
 	t = distrustHolders(t)
 
 	var (

@@ -14,7 +14,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/ahead"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/contract"
-	"github.com/segue-cluster/segue/node/internal/core/control"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/job"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -144,10 +143,6 @@ func New(cfg *Config, cl *cluster.Cluster) *Subsystem {
 	s.AddLoop(s.Ahead.Run)
 	s.AddLoop(expediter.Run)
 	s.AddLoop((&major.Recorder{Consent: consent, Own: cfg.Registry.Manifests(), ManifestsOf: peers.KnownManifests, Log: cfg.Log}).Run)
-
-	if s.Kinds.WantsMirrors() {
-		s.AddTask("mirrors", func(ctx context.Context) error { return control.AllowMirrors(ctx, cl, s.Log) })
-	}
 
 	return s
 }

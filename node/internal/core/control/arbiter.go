@@ -45,13 +45,9 @@ func (a *Arbiter) Commit(
 ) ([]bool, error) {
 	cmd := ownership.Commit{Session: s, Pauses: pauses}
 
-	a.Cluster.Table(func(t *ownership.Table) {
-		if t.Level >= ownership.LevelPacing && len(fired) > 0 {
-			cmd.Pacing = map[string]uint64{}
-		}
-	})
+	if len(fired) > 0 {
+		cmd.Pacing = map[string]uint64{}
 
-	if cmd.Pacing != nil {
 		for r, n := range fired {
 			cmd.Pacing[string(r)] = n
 		}
@@ -113,9 +109,6 @@ func (a *Arbiter) Quarantine(
 
 	return true, nil
 }
-
-// Divide implements [handoff.Arbiter].
-func (a *Arbiter) Divide(ctx context.Context) error { return AllowQuarantine(ctx, a.Cluster) }
 
 // Hold implements [handoff.Arbiter].
 func (a *Arbiter) Hold(ctx context.Context, shard segue.ShardID, reason, process string) error {

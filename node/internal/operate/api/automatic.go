@@ -11,7 +11,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/node/internal/core/control"
 	"github.com/segue-cluster/segue/node/internal/release/autorollout"
 )
 
@@ -46,15 +45,6 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 	var err error
 	req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates)
 	if err != nil { // warnings about gates without data are dropped; the readiness probe shows those gates
-		return err
-	}
-
-	level := uint32(ownership.LevelStageTime)
-	if len(req.Gates) > 0 {
-		level = ownership.LevelGates
-	}
-
-	if err := control.RaiseLevel(ctx, b.Cluster, level, "run an automatic rollout"); err != nil {
 		return err
 	}
 

@@ -8,17 +8,12 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/node/internal/core/control"
 )
 
 // AcceptLosses implements [httpapi.AdminBackend].
 func (b *Backend) AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admin.Accepted, error) {
-	err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelAccept, "accept losses")
-	if err == nil {
-		err = b.Cluster.CatchUp(ctx) // the caller may have seen the losses on a node that is ahead of this one
-	}
-
-	if err != nil {
+	// The caller may have seen the losses on a node that is ahead of this one.
+	if err := b.Cluster.CatchUp(ctx); err != nil {
 		return admin.Accepted{}, err
 	}
 

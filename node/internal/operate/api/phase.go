@@ -153,10 +153,7 @@ func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r 
 
 		cmd, err = goOn(t, revision, b.Lifecycle.Time().UnixMilli())
 		cmd.Message = auditMessage(did, r.Actor, r.Reason)
-
-		if t.Level >= ownership.LevelStageTime {
-			cmd.Request = r.RequestID
-		}
+		cmd.Request = r.RequestID
 
 		return cmd, false, err
 	})

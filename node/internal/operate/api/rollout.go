@@ -16,7 +16,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/placement"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/node/internal/core/control"
 	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"
@@ -168,6 +167,10 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 
 	req := rollout.Request{
 		ID: r.RequestID, To: r.To, Stages: stages, Actor: r.Actor, Reason: r.Reason, Bake: r.BakeMS, StageTime: r.StageMS, Gates: r.Gates,
+		Pace: ownership.Pace{MaxPause: r.AcceptPauseMS, Off: r.NoPacing},
+	}
+	if r.MaxQuarantined != nil {
+		req.Budget = ownership.Budget{Set: true, Most: uint32(*r.MaxQuarantined), Abort: r.OverBudget == admin.OverBudgetAbort}
 	}
 
 	chosen, err := b.canaryStage(ctx, &req, r.Canary)
@@ -181,57 +184,7 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 		}
 	}
 
-	// Raising the cluster's command level permanently excludes older versions of Segue, so first check that the
-	// rollout can start.
-	b.Cluster.Table(func(t *ownership.Table) { _, err = rollout.Start(t, req, 0) })
-
-	if err != nil {
-		return admin.Rollout{}, err
-	}
-
-	err = b.enableOptions(ctx, &r, &req)
-	if err != nil {
-		return admin.Rollout{}, err
-	}
-
 	return b.start(ctx, req, chosen, r.AcceptRestart...)
-}
-
-// enableOptions raises the command level as far as the options of r need, and copies the quarantine limit and the
-// pacing options from r to req.
-func (b *Backend) enableOptions(ctx context.Context, r *admin.StartRequest, req *rollout.Request) error {
-	if r.MaxQuarantined != nil {
-		if err := control.AllowQuarantine(ctx, b.Cluster); err != nil {
-			return err
-		}
-
-		req.Budget = ownership.Budget{
-			Set: true, Most: uint32(*r.MaxQuarantined), Abort: r.OverBudget == admin.OverBudgetAbort,
-		}
-	}
-
-	if r.StageMS != 0 {
-		if err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelStageTime, "wait between rollout stages"); err != nil {
-			return err
-		}
-	}
-
-	if len(r.Gates) > 0 {
-		if err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelGates, "evaluate rollout gates"); err != nil {
-			return err
-		}
-	}
-
-	// Try this level even without pacing options, because it also lets the ledger count how handoffs were
-	// throttled. If an older node prevents it, only a request with NoPacing fails.
-	switch err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelPacing, "set the handoff pace"); {
-	case err == nil:
-		req.Pace = ownership.Pace{MaxPause: r.AcceptPauseMS, Off: r.NoPacing}
-	case r.NoPacing || !errors.Is(err, segue.ErrRefused):
-		return err
-	}
-
-	return nil
 }
 
 // UndoRollout implements [httpapi.AdminBackend].

@@ -249,9 +249,6 @@ func (*plane) Quarantine(context.Context, segue.SessionID, segue.ShardID, segue.
 	return false, nil
 }
 
-// Divide implements [handoff.Arbiter].
-func (*plane) Divide(context.Context) error { return nil }
-
 // Hold implements [handoff.Arbiter].
 func (*plane) Hold(context.Context, segue.ShardID, string, string) error { return nil }
 
