@@ -11,7 +11,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/stepdown"
 )
 
 // handOverEvery is the interval between a partially partitioned leader's attempts to transfer leadership.
@@ -177,9 +176,8 @@ func (s *sickness) overdue(sick bool, now time.Time) bool {
 func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 	var spell sickness
 
-	controls := stepdown.Of(c.raft)
 	sick := func() bool { return spell.overdue(c.sickAmongHealthy(), time.Now()) }
-	unfit := func() bool { return sick() || controls.Stranded(term) }
+	unfit := func() bool { return sick() || c.raft.Stranded(term) }
 
 	for clock.Pause(ctx, fitnessEvery) {
 		if !unfit() {
@@ -188,7 +186,7 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 
 		if c.canBeReplaced(ctx, sick()) && unfit() {
 			c.cfg.Logger.WarnContext(ctx, "this node cannot lead or transfer leadership; stepping down", "sick", sick())
-			controls.Resign(term)
+			c.raft.Resign(term)
 
 			return
 		}
@@ -199,7 +197,7 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 	// Over lossy links, Raft often ends the leadership first. This node would win the next election too: its late messages make
 	// the other voters refuse each other's pre-votes, but not its own.
 	if !c.raft.IsLeader() && c.sickAmongHealthy() {
-		controls.Resign(term)
+		c.raft.Resign(term)
 	}
 }
 
@@ -222,7 +220,7 @@ func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 		})
 	}
 
-	if !sick && stepdown.Of(c.raft).Connects(ctx, c.id) {
+	if !sick && c.raft.Connects(ctx, c.id) {
 		return false
 	}
 
@@ -244,7 +242,7 @@ var opConnects = op[struct{}, connectsBody]{code: codeConnects, decode: ignoreBo
 
 // serveConnects handles opConnects.
 func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*connectsBody, error) {
-	return &connectsBody{Quorum: stepdown.Of(c.raft).Connects(ctx, leader)}, nil
+	return &connectsBody{Quorum: c.raft.Connects(ctx, leader)}, nil
 }
 
 // handOver transfers leadership to the first of some voters that takes it.

@@ -11,14 +11,11 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/syncmap"
-	"github.com/segue-cluster/segue/internal/cluster/stepdown"
 )
 
 // A Raft is one node's instance of the replicated log. It is safe for concurrent use before,
 // during and after Run.
 type Raft struct {
-	stepdownHolder
-
 	cfg          Config
 	self         segue.NodeID
 	fsm          *fsm
@@ -51,9 +48,6 @@ type Raft struct {
 	calls int           // number of pending calls
 	quiet chan struct{} // closed when calls drops to 0 while draining
 }
-
-// stepdownHolder is embedded in [Raft], so that package cluster can call [stepdown.Of].
-type stepdownHolder = stepdown.Holder
 
 // A termLeader is a term and its leader.
 type termLeader struct {
@@ -89,7 +83,6 @@ func New(cfg Config) (*Raft, error) {
 		cfg: cfg, self: cfg.Store.Identity().Node, fsm: &fsm{machine: cfg.Machine},
 		changing: make(chan struct{}, 1), inbox: make(chan raft.RPC), pulled: make(chan injection), ended: make(chan struct{}),
 	}
-	r.stepdownHolder = stepdown.Hold(stepdown.Controls{Stranded: r.stranded, Connects: r.connects, Resign: r.resign})
 
 	if err := errors.Join(r.loadConfiguration(), r.loadTimeline()); err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)

@@ -189,8 +189,9 @@ func (r *Raft) wanted(term uint64, to raft.ServerID) bool {
 	return false
 }
 
-// resign implements [stepdown.Controls].Resign.
-func (r *Raft) resign(term uint64) { r.resigned.Store(&resignation{term, time.Now()}) }
+// Resign makes the leader of a term fall silent, so that the other voters elect a new one. That takes longer than a
+// transfer, but needs no working link. The node then abstains from campaigning, even if its leadership had already ended.
+func (r *Raft) Resign(term uint64) { r.resigned.Store(&resignation{term, time.Now()}) }
 
 // resigns reports whether the leader of a term must send nothing more.
 func (r *Raft) resigns(term uint64) bool {
@@ -206,8 +207,9 @@ func (r *Raft) abstains() bool {
 	return last != nil && time.Since(last.at) < abstainFor*r.cfg.Timing.Election
 }
 
-// connects implements [stepdown.Controls].Connects.
-func (r *Raft) connects(ctx context.Context, without segue.NodeID) bool {
+// Connects reports whether this node can open connections, within Raft's timeout, to enough voters for a quorum.
+// It counts itself, and no other node with the given ID.
+func (r *Raft) Connects(ctx context.Context, without segue.NodeID) bool {
 	return quorumWhere(ctx, r.voters(), func(ctx context.Context, id segue.NodeID) bool {
 		if id == r.self || id == without {
 			return id == r.self
@@ -222,8 +224,8 @@ func (r *Raft) connects(ctx context.Context, without segue.NodeID) bool {
 	}) != nil
 }
 
-// stranded implements [stepdown.Controls].Stranded.
-func (r *Raft) stranded(term uint64) bool {
+// Stranded reports whether the leader of a term has failed for Raft's timeout to connect to so many voters that it can commit nothing.
+func (r *Raft) Stranded(term uint64) bool {
 	servers, _ := r.fsm.configuration()
 	voters, away := 0, 0
 

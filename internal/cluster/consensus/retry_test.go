@@ -12,7 +12,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
-	"github.com/segue-cluster/segue/internal/cluster/stepdown"
 )
 
 // However long a follower was cut off, it gets the log at once when it is back,
@@ -89,18 +88,17 @@ func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 			t.Error("an entry that no follower got was committed")
 		}
 
-		controls := stepdown.Of(leader.Raft)
-		if !leader.IsLeader() || !controls.Stranded(leader.Term()) {
+		if !leader.IsLeader() || !leader.Stranded(leader.Term()) {
 			t.Error("the node is not a stranded leader")
 		}
 
 		for _, p := range peers {
-			if got := stepdown.Of(p.Raft).Connects(t.Context(), leader.ID()); got != (p != leader) {
+			if got := p.Connects(t.Context(), leader.ID()); got != (p != leader) {
 				t.Errorf("node %s connects = %t, while node %s leads", p.ID(), got, leader.ID())
 			}
 		}
 
-		controls.Resign(leader.Term())
+		leader.Resign(leader.Term())
 		time.Sleep(5 * time.Second) // simulated: the leader's lease and an election
 
 		if next := leaderOf(t, peers...); next == leader {
@@ -123,7 +121,7 @@ func TestResignedLeaderIsReplaced(t *testing.T) {
 		leader := leaderOf(t, peers...)
 
 		time.Sleep(time.Second) // voters refuse pre-votes just after an election
-		stepdown.Of(leader.Raft).Resign(leader.Term())
+		leader.Resign(leader.Term())
 		time.Sleep(5 * time.Second) // covers an election
 
 		next := leaderOf(t, peers...)
@@ -145,7 +143,7 @@ func TestResignedLeaderReturnsIfNoOtherCanWin(t *testing.T) {
 		others := slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool { return p == leader })
 
 		n.isolate(others[0].ID())
-		stepdown.Of(leader.Raft).Resign(leader.Term())
+		leader.Resign(leader.Term())
 
 		if _, _, err := leader.Propose(t.Context(), []byte("only the leader's log has this")); err == nil {
 			t.Error("an entry was committed after the resignation")
