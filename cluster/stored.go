@@ -105,10 +105,6 @@ func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue
 	return 0
 }
 
-// GuardDataDir records whether the data directory holds process state that Segue 0.1.0 cannot
-// read. While it does, that release refuses to start on it.
-func (c *Cluster) GuardDataDir(guarded bool) error { return c.store.SetGuarded(guarded) }
-
 // firstOwners returns the hosts that may receive the shards of a new cluster. They have its [firstStorage], because
 // other hosts would start stored processes empty. They also hold a lease, so their profiles are known: a shared store
 // must be verified as this cluster's, and no host may lack the store that it needs.

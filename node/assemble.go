@@ -42,9 +42,6 @@ func (n *Node) open(shared *core.Config) error {
 // assemble builds each subsystem from those below it. The cluster exists, but does not run yet.
 func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
 	checkpoints, err := checkpoint.Open(n.cfg.DataDir, n.cluster.ID(), n.log)
-	if err == nil {
-		checkpoints.Guard(func() error { return n.cluster.GuardDataDir(true) })
-	}
 
 	// The siblings are checked before the store creates a file that would count as state.
 	if err := errors.Join(err, n.guardSiblings()); err != nil {

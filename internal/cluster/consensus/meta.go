@@ -27,17 +27,13 @@ type Identity struct {
 	// Retired means that the node has permanently left the cluster. The store cannot be
 	// reopened.
 	Retired bool
-
-	// Guarded means that the directory holds process state that Segue 0.1.0 cannot read.
-	// That release then refuses to open it.
-	Guarded bool
 }
 
-// Layout of the identity on disk, format 1, big-endian. Do not change it, add a
+// Layout of the identity on disk, format 2, big-endian. Do not change it, add a
 // new format.
 //
 //	offset size
-//	0      1    format; 2 has the same layout and means Guarded
+//	0      1    format; 1 has the same layout
 //	1      16   node id
 //	17     16   cluster id
 //	33     8    generation
@@ -45,20 +41,15 @@ type Identity struct {
 //	49     1    flags: 1 retired
 //	50     4    CRC32C of all bytes before
 const (
-	identityFormat = 1
-	guardedFormat  = 2
-	identitySize   = 50
-	flagRetired    = 1
+	firstIdentityFormat = 1
+	identityFormat      = 2
+	identitySize        = 50
+	flagRetired         = 1
 )
 
 func (id Identity) encode() []byte {
 	b := make([]byte, 0, identitySize+4)
 	b = append(b, identityFormat)
-
-	if id.Guarded {
-		b[0] = guardedFormat
-	}
-
 	b = append(b, id.Node[:]...)
 	b = append(b, id.Cluster[:]...)
 	b = binary.BigEndian.AppendUint64(b, id.Generation)
@@ -80,8 +71,8 @@ func decodeIdentity(b []byte) (Identity, error) {
 		return Identity{}, err
 	}
 
-	if len(b) > 0 && b[0] != identityFormat && b[0] != guardedFormat {
-		return Identity{}, fmt.Errorf("unknown format %d, this release reads up to %d: %w", b[0], guardedFormat, segue.ErrUnsupported)
+	if len(b) > 0 && b[0] != identityFormat && b[0] != firstIdentityFormat {
+		return Identity{}, fmt.Errorf("unknown format %d, this release reads up to %d: %w", b[0], identityFormat, segue.ErrUnsupported)
 	}
 
 	if len(b) != identitySize {
@@ -94,7 +85,6 @@ func decodeIdentity(b []byte) (Identity, error) {
 		Generation:  binary.BigEndian.Uint64(b[33:]),
 		Incarnation: segue.Incarnation(binary.BigEndian.Uint64(b[41:])),
 		Retired:     b[49]&flagRetired != 0,
-		Guarded:     b[0] == guardedFormat,
 	}
 	if id.Node.IsZero() {
 		return Identity{}, fmt.Errorf("missing node ID")

@@ -2,6 +2,7 @@ package consensus_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"testing"
 	"time"
@@ -33,14 +34,20 @@ func TestGoldenRecords(t *testing.T) {
 
 	id := consensus.Identity{Node: node, Cluster: [16]byte{0xc1}, Generation: 3, Incarnation: 4, Retired: true}
 
-	const goldenIdentity = "01" + "000102030405460788090a0b0c0d0e0f" + "c1000000000000000000000000000000" +
-		"0000000000000003" + "0000000000000004" + "01" + "b5ed7669"
-	if got := fmt.Sprintf("%x", consensus.EncodeIdentity(id)); got != goldenIdentity {
-		t.Errorf("EncodeIdentity(%v) = %s, want %s", id, got, goldenIdentity)
+	const fields = "000102030405460788090a0b0c0d0e0f" + "c1000000000000000000000000000000" + "0000000000000003" + "0000000000000004" + "01"
+
+	const first, current = "01" + fields + "b5ed7669", "02" + fields + "92041a43"
+	if got := fmt.Sprintf("%x", consensus.EncodeIdentity(id)); got != current {
+		t.Errorf("EncodeIdentity(%v) = %s, want %s", id, got, current)
 	}
 
-	if got, err := consensus.DecodeIdentity(consensus.EncodeIdentity(id)); got != id || err != nil {
-		t.Errorf("DecodeIdentity = %v, %v, want %v", got, err, id)
+	for _, golden := range []string{first, current} {
+		b, err := hex.DecodeString(golden)
+		must(t, err)
+
+		if got, err := consensus.DecodeIdentity(b); got != id || err != nil {
+			t.Errorf("DecodeIdentity(%s) = %v, %v, want %v", golden, got, err, id)
+		}
 	}
 }
 

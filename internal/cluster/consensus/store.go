@@ -226,15 +226,6 @@ func (s *Store) Retire() error {
 	})
 }
 
-// SetGuarded records whether the directory holds state that Segue 0.1.0 cannot read.
-func (s *Store) SetGuarded(guarded bool) error {
-	return s.update(func(id Identity) (Identity, error) {
-		id.Guarded = guarded
-
-		return id, nil
-	})
-}
-
 func (s *Store) update(change func(Identity) (Identity, error)) error {
 	s.changing <- struct{}{}
 	defer func() { <-s.changing }()

@@ -30,8 +30,6 @@ type Dir struct {
 	node segue.NodeID
 	log  *slog.Logger
 
-	guard func() error // see Guard; nil for none
-
 	mu     sync.Mutex // guards the fields below; never held during a sync, because lease renewals need it
 	files  []*file    // not used yet, oldest first
 	used   []Used
@@ -92,6 +90,7 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 	}
 
 	slices.SortFunc(d.files, func(a, b *file) int { return cmp.Compare(a.inc, b.inc) })
+	d.prune()
 
 	return d, nil
 }
@@ -266,10 +265,6 @@ func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) 
 	return newest, found
 }
 
-// Guard sets the function that marks the data directory before a checkpoint is stored in it. Segue 0.1.0 refuses a marked
-// directory. It cannot read the file, and would continue without the saved shards. Guard must precede [Dir.Write].
-func (d *Dir) Guard(mark func() error) { d.guard = mark }
-
 // prune marks the files without pending shards as used. The lock is held.
 func (d *Dir) prune() {
 	if d.sealed || d.restoring {
@@ -330,14 +325,6 @@ func (d *Dir) Write(inc segue.Incarnation, shards iter.Seq2[Shard, error]) error
 			if !yield(s, err) {
 				return
 			}
-		}
-
-		if empty || d.guard == nil {
-			return
-		}
-
-		if err := d.guard(); err != nil { // a failure must not prevent the checkpoint
-			d.log.Warn("failed to record whether the data directory has a checkpoint", "err", err)
 		}
 	})
 	if err == nil && empty {

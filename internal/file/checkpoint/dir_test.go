@@ -19,19 +19,11 @@ func TestDirKeepsPartlyRestoredCheckpoint(t *testing.T) {
 
 	path, self := t.TempDir(), segue.NodeID{1}
 
-	guarded := false
-
 	open := func() *checkpoint.Dir {
 		d, err := checkpoint.Open(path, self, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
-
-		d.Guard(func() error {
-			guarded = true
-
-			return nil
-		})
 
 		return d
 	}
@@ -67,10 +59,6 @@ func TestDirKeepsPartlyRestoredCheckpoint(t *testing.T) {
 		id := segue.ShardID(i)
 		if inc, ids := d.Offer(); inc != want || !slices.Equal(ids, []segue.ShardID{id}) {
 			t.Fatalf("Offer() = %d, %v, want %d, [%d]", inc, ids, want, id)
-		}
-
-		if !guarded {
-			t.Errorf("the directory is not guarded while shard %d is pending", id)
 		}
 
 		if s, found := resolve(d, id, 30); !found || s.Processes[0].Ver != uint64(want) {
