@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -111,11 +110,7 @@ func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, fenceCommits)
 	defer cancel()
 
-	if err := opCheckpointed.tell(ctx, c, leader, b); !errors.Is(err, segue.ErrUnsupported) {
-		return err
-	}
-
-	return nil // a leader running Segue 0.1.0 lacks this request, and fences the node after Config.FenceAfter
+	return opCheckpointed.tell(ctx, c, leader, b)
 }
 
 var opCheckpointed = bareOp[nodeBody]{code: codeCheckpointed}
@@ -140,8 +135,7 @@ func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody)
 		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
 		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
 		// suspended, or is in contact, may still be waiting for another node to take over its vote. And if no other host has a
-		// lease, all hosts may be stopping; the leader after their restart may run Segue 0.1.0, which would reassign the
-		// shards of a fenced node.
+		// lease, all hosts may be stopping, and none could take over a shard.
 		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
 		resigning := votes && (!m.Suspended || c.leases.InContact(&m, c.cfg.Clock()))
 

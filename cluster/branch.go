@@ -34,7 +34,7 @@ type branchReport struct {
 	Addr     string            `msgpack:"a"` // its gossip address, "" until gossip runs
 }
 
-// branchOf returns the report in a peer's handshake, or false if there is none, as with Segue 0.5.0 or earlier.
+// branchOf returns the report in a peer's handshake, or false if the handshake had no room for one.
 func branchOf(peer *transport.Intro) (s branchReport, stated bool) {
 	if b, sent := peer.Ext[extBranch]; !sent || wire.UnmarshalOpen(b, &s, controlLimits()) != nil {
 		return branchReport{}, false

@@ -67,8 +67,7 @@ type grantBody struct {
 	// After is the index of the entry that ended the node's last suspension, 0 if there was none. The node may use
 	// the lease only after applying that entry, so that it knows which shards it lost meanwhile.
 	After uint64 `msgpack:"a,omitempty"`
-	// FenceAfter is how long the leader waits for a silent node, in milliseconds. It is 0 if the leader's version
-	// of Segue does not report it.
+	// FenceAfter is how long the leader waits for a silent node, in milliseconds.
 	FenceAfter int64 `msgpack:"f,omitempty"`
 	// Parked is the sum of [ownership.Profile].Parked over the live members.
 	Parked int `msgpack:"p,omitempty"`

@@ -46,7 +46,7 @@ func (w witness) watch(ctx context.Context) {
 		})
 
 		for _, m := range here {
-			if w.isDead(ctx, &m, deathwatch.Certify) {
+			if w.isDead(ctx, &m) {
 				w.certify(ctx, &m)
 			}
 		}
@@ -55,13 +55,13 @@ func (w witness) watch(ctx context.Context) {
 
 // isDead reports whether a node's liveness lock proves its death. The lock's directory depends on the cookie, so
 // isDead checks the directories of every cookie that this node accepts.
-func (w witness) isDead(ctx context.Context, m *nodeBody, certify func(string, segue.NodeID, uint64) (bool, error)) bool {
+func (w witness) isDead(ctx context.Context, m *nodeBody) bool {
 	if w.c.locks.simulated != nil {
 		return w.c.locks.simulated.LockReleased(m.Start)
 	}
 
 	for _, dir := range w.c.lockDirs(w.c.identity.Keys()) {
-		dead, err := certify(dir, m.Node, m.Start)
+		dead, err := deathwatch.Certify(dir, m.Node, m.Start)
 		if err != nil {
 			w.c.cfg.Logger.DebugContext(ctx, "failed to check a peer's liveness lock", "node", m.Node, "err", err)
 		}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -123,13 +122,9 @@ func (d *disks) serveProbe(ctx context.Context, _ segue.NodeID, _ *struct{}) (*d
 	return &diskBody{Write: took.Milliseconds()}, err
 }
 
-// probeDisk returns how long a write takes on another node. Segue 0.5.0 and earlier cannot tell, and cannot lead on a
-// slow disk, so such a node counts as faster only if this node's write has exceeded slowestWrite.
+// probeDisk returns how long a write takes on another node.
 func (c *Cluster) probeDisk(ctx context.Context, id segue.NodeID) (time.Duration, error) {
 	b, err := opProbeDisk.ask(ctx, c, id, &struct{}{})
-	if _, pending := c.store.WriteTime(); errors.Is(err, segue.ErrUnsupported) && pending > slowestWrite {
-		return 0, nil
-	}
 
 	return time.Duration(b.Write) * time.Millisecond, err
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -91,18 +90,8 @@ func (e elector) replace(ctx context.Context, leader segue.NodeID, term uint64, 
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
 	defer cancel()
 
-	for _, v := range willing {
-		if !v.end.Covers(willing[len(willing)-quorum].end) {
-			return // a majority would not vote for it
-		}
-
-		err := opCampaign.tell(ctx, e.c, v.Node, &campaignBody{Term: term})
-		if !errors.Is(err, segue.ErrUnsupported) { // a voter running Segue 0.4.0 votes, but cannot campaign
-			e.c.cfg.Logger.DebugContext(ctx, "requested an early election", "candidate", v.Name, "term", term, "err", err)
-
-			return
-		}
-	}
+	err := opCampaign.tell(ctx, e.c, willing[0].Node, &campaignBody{Term: term}) // every other voter would accept its log
+	e.c.cfg.Logger.DebugContext(ctx, "requested an early election", "candidate", willing[0].Name, "term", term, "err", err)
 }
 
 // canvass returns the status and the log position of the voters that respond.

@@ -30,8 +30,8 @@ func (c Config) stretch(d time.Duration) time.Duration {
 
 // A declarer publishes this node's [Config].FailoverAfter in the note [notes.Failover].
 //
-// A leader of an older version ignores the note and waits for Config.Lease, and such a leader can be elected at any
-// time. A node therefore never lengthens its own lease, and it shortens the lease before it announces a shorter wait.
+// A leader that lacks the note waits for Config.Lease. A node therefore never lengthens its own lease, and it shortens the
+// lease before it announces a shorter wait.
 type declarer struct{ c *Cluster }
 
 // run keeps the note current until ctx is done.

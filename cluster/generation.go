@@ -82,9 +82,7 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 			return b.First, nil
 		}
 
-		if !errors.Is(err, segue.ErrUnsupported) { // a peer with an older version of Segue lacks the request, and is skipped
-			errs = append(errs, fmt.Errorf("%s: %w", m.Name, err))
-		}
+		errs = append(errs, fmt.Errorf("%s: %w", m.Name, err))
 	}
 
 	return 1, errors.Join(errs...)

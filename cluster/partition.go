@@ -202,7 +202,7 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 }
 
 // canBeReplaced reports whether another voter can connect to a quorum without this leader. Unless the leader is sick, it must
-// fail the same test: a fault of all nodes may have just ended. Segue 0.6.0 and earlier do not answer, which is no evidence.
+// fail the same test: a fault of all nodes may have just ended.
 func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 	var asking sync.WaitGroup
 	defer asking.Wait()

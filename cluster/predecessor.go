@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -57,7 +56,7 @@ func (w witness) reportPredecessor(ctx context.Context, peer segue.NodeID) error
 	p, err := opPredecessor.ask(ctx, w.c, peer, &nameBody{Name: w.c.cfg.Name.String()})
 
 	switch {
-	case err != nil || p.Run.Inc == 0 || p.Leader.IsZero() || !w.isDead(ctx, &p.Run, deathwatch.CertifyOriginal):
+	case err != nil || p.Run.Inc == 0 || p.Leader.IsZero() || !w.isDead(ctx, &p.Run):
 		return err
 	case p.Leader == p.Run.Node && !w.c.raft.IsLeader():
 		return opLeaderDied.tell(ctx, w.c, peer, &p.Run)

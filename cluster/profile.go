@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -77,8 +76,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		leader: leader, term: c.raft.Term(), profile: body.Profile, withdrawn: body.Withdrawn, offering: len(body.Standings) > 0,
 	}
 	if receipt != c.profiles.sent || receipt.offering {
-		err := opProfile.tell(ctx, c, leader, body)
-		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader running Segue 0.1.0 does not use profiles
+		if err := opProfile.tell(ctx, c, leader, body); err != nil {
 			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // the report may have arrived
 
 			return err

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -112,21 +111,14 @@ func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
 	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", j.id, given.Node, segue.ErrRetry)
 }
 
-// promises collects a promise from each candidate in ids, which begins with this node. Older versions of Segue
-// cannot promise, and are accepted only if there are exactly as many candidates as expected.
+// promises collects a promise from each candidate in ids, which begins with this node.
 func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
 	b := promiseBody{Node: j.id, Try: j.c.seq.Add(1)}
 
 	for i, id := range ids {
 		err := j.askPromise(ctx, id, b)
-		old := errors.Is(err, segue.ErrUnsupported)
-
-		switch {
-		case err == nil, old && len(ids) == j.cfg.Expect:
+		if err == nil {
 			continue
-		case old: // replace ErrUnsupported, which would make this node exit
-			err = fmt.Errorf("%d nodes are trying to form a cluster, but the Segue version in node %s requires exactly %d: start "+
-				"the others without --expect", len(ids), id, j.cfg.Expect)
 		}
 
 		b.Ends = true

@@ -51,7 +51,7 @@ type recoverBody struct {
 type survivor struct {
 	Status
 
-	end consensus.Position // zero if its version of Segue cannot recover while running
+	end consensus.Position // zero if the node did not report it
 }
 
 // A survey is what a node knows about a recovery: its own log and the responding nodes.
@@ -69,7 +69,7 @@ type survey struct {
 //
 // It returns [segue.ErrRefused] if the cluster has a leader, a lost node responds or a
 // majority remains. Unless force is set, it also refuses if a survivor would have to exit
-// because it runs Segue 0.1.0 and is ahead of all others. A lost voter that is in fact
+// because it is ahead of every node that can lead the recovery. A lost voter that is in fact
 // running remains a second owner of its shards until it reaches a survivor.
 func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (RecoveryPlan, error) {
 	s, err := c.survey(ctx)

@@ -119,7 +119,6 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 	self := &nodeBody{Node: c.id, Inc: c.Inc(), Start: c.start}
 
 	switch r, err := opResign.ask(ctx, c, leader, self); {
-	case errors.Is(err, segue.ErrUnsupported): // a leader running Segue 0.1.0 replaces this voter only after fencing it
 	case err != nil:
 		return err
 	case !r.Gone:

@@ -13,8 +13,7 @@ type memberProfile struct {
 
 // Restricted returns the profiles of the members that should not receive shards if others can (see
 // [ownership.Profile.Restricted]), as of this node's last lease renewal. By passing them to
-// [ownership.Table.WithProfiles], any node can tell which targets the leader prefers. A leader running Segue 0.1.0
-// reports none.
+// [ownership.Table.WithProfiles], any node can tell which targets the leader prefers.
 func (c *Cluster) Restricted() map[segue.NodeID]ownership.Profile {
 	byNode := map[segue.NodeID]ownership.Profile{}
 

@@ -17,8 +17,8 @@ import (
 )
 
 // KeptUnknown is the incarnation that [Config].Kept returns while it cannot tell what the node has stored. A node
-// reports the shards of its oldest incarnation first, and this value is below every real incarnation. Leaders of
-// all versions therefore expect further reports, and do not reassign the node's shards.
+// reports the shards of its oldest incarnation first, and this value is below every real incarnation. The leader
+// therefore expects further reports, and does not reassign the node's shards.
 const KeptUnknown segue.Incarnation = succession.Unknown
 
 // prepareRestart refuses the Join of a restarted member that still owns durable shards but now has another type of

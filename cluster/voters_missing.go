@@ -81,7 +81,7 @@ func (v *votersWork) markMissing(ctx context.Context, view *voters.View, timeout
 	}
 }
 
-// inquire reports whether a responding node has missed a voter for FenceAfter. Segue 0.5.0 and earlier do not tell.
+// inquire reports whether a responding node has missed a voter for FenceAfter.
 func (v *votersWork) inquire(ctx context.Context, view *voters.View, voter segue.NodeID, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -145,7 +145,12 @@ func TestCertifyDoubtfulFiles(t *testing.T) {
 	path := filepath.Join(dir, fmt.Sprintf("%s-%016x.alive", someID(), uint64(someStart)))
 	good := fmt.Sprintf("segue alive 1\nnode %s\nstart %016x\nboot %s\n", someID(), uint64(someStart), deathwatch.BootID())
 
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	lock, err := deathwatch.Hold(dir, someID(), someStart) // records the file's origin
+	if err == nil {
+		err = lock.Abandon()
+	}
+
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -235,15 +240,15 @@ func TestCertifyACopy(t *testing.T) {
 
 	wantUncertain(t, copied, "a copy")
 
-	// Segue 0.4.0 records no origin.
+	// A copy may also lack the record of its origin.
 	origin := filepath.Join(copied, fmt.Sprintf("%s-%016x.alive.origin", someID(), uint64(someStart)))
 	if err := errors.Join(os.Remove(origin), lock.Abandon()); err != nil {
 		t.Fatal(err)
 	}
 
 	for path, want := range map[string]bool{dir: true, copied: false} {
-		if dead, err := deathwatch.CertifyOriginal(path, someID(), someStart); dead != want || err != nil {
-			t.Errorf("CertifyOriginal(%s) = %t, %v, want %t", path, dead, err, want)
+		if dead, err := deathwatch.Certify(path, someID(), someStart); dead != want || err != nil {
+			t.Errorf("Certify(%s) = %t, %v, want %t", path, dead, err, want)
 		}
 	}
 }

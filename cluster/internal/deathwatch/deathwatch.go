@@ -127,16 +127,6 @@ func (l *Lock) release(remove func(path string) error) error {
 // inconclusive: the node is running or suspended, never held a lock here, closed it, or ran in
 // another boot. An error, always with false, says why the check failed.
 func Certify(dir string, id segue.NodeID, start uint64) (dead bool, err error) {
-	return certify(dir, id, start, true)
-}
-
-// CertifyOriginal is [Certify] for a caller that may run on a copy of the holder's files. It rejects the lock files
-// of Segue 0.4.0 and older, which cannot be distinguished from their copies.
-func CertifyOriginal(dir string, id segue.NodeID, start uint64) (dead bool, err error) {
-	return certify(dir, id, start, false)
-}
-
-func certify(dir string, id segue.NodeID, start uint64, assumeOriginal bool) (dead bool, err error) {
 	boot := BootID()
 	if boot == "" {
 		return false, nil
@@ -163,7 +153,7 @@ func certify(dir string, id segue.NodeID, start uint64, assumeOriginal bool) (de
 
 	dead, err = certifyFile(fd, path, content(id, start, boot))
 	if dead {
-		dead, err = isOriginal(fd, path, assumeOriginal)
+		dead, err = isOriginal(fd, path)
 	}
 
 	if err := errors.Join(err, syscall.Close(fd)); err != nil {

@@ -32,9 +32,6 @@ func (*Lock) Abandon() error { return nil }
 // Certify always returns false.
 func Certify(string, segue.NodeID, uint64) (dead bool, err error) { return false, nil }
 
-// CertifyOriginal always returns false.
-func CertifyOriginal(string, segue.NodeID, uint64) (dead bool, err error) { return false, nil }
-
 // DefaultDir returns a directory that is never used.
 func DefaultDir(string, string) string { return filepath.Join(os.TempDir(), "segue") }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // originSuffix names the file that identifies the inode of a lock file, because a copy of a lock file is unlocked
-// while the holder still runs. It is a separate file, because Segue 0.4.0 compares the lock file's whole content.
+// while the holder still runs.
 const originSuffix = ".origin"
 
 const overlayFS = 0x794c7630
@@ -43,11 +43,11 @@ func recordOrigin(fd int, path string) error {
 	return os.WriteFile(path+originSuffix, []byte(origin), 0o600)
 }
 
-// isOriginal reports whether fd is the file that its holder locked. Without a record of that, it returns assume.
-func isOriginal(fd int, path string, assume bool) (bool, error) {
+// isOriginal reports whether fd is the file that its holder locked. A file without a record of that may be a copy.
+func isOriginal(fd int, path string) (bool, error) {
 	recorded, err := os.ReadFile(path + originSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
-		return assume, nil
+		return false, nil
 	}
 
 	if err != nil {
@@ -63,7 +63,7 @@ func isOriginal(fd int, path string, assume bool) (bool, error) {
 func removeLock(path string) error {
 	err := syscall.Unlink(path)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		_ = syscall.Unlink(path + originSuffix) // older versions write none
+		_ = syscall.Unlink(path + originSuffix) // it is missing if Hold failed
 	}
 
 	return err

@@ -25,7 +25,7 @@ type NamedLoss struct {
 }
 
 // lossLedger keeps the information about losses that the table discards. Every node derives it from the log, and
-// no command depends on it. It is stored in the part of a snapshot where Segue 0.1.0 skips unknown fields.
+// no command depends on it. It is stored in the auxiliary part of a snapshot.
 type lossLedger struct {
 	Names map[segue.Incarnation]string `msgpack:"n"`
 

@@ -28,17 +28,12 @@ func TestNotes(t *testing.T) {
 		apply(n.Command())
 	}
 
-	var full, legacy bytes.Buffer
+	var snapshot bytes.Buffer
 
-	m.Image().WriteTo(&full)
-	m.table.WriteTo(&legacy)
+	m.Image().WriteTo(&snapshot)
 
 	restored := New(Hooks{})
-
-	// A snapshot without notes leaves the known ones in place.
-	for _, snapshot := range []*bytes.Buffer{&full, &legacy} {
-		if err := restored.Restore(snapshot); err != nil || len(restored.table.Notes) != 1 || restored.table.Note(1, "k") != first {
-			t.Errorf("notes = %+v, %v; want only %+v", restored.table.Notes, err, first)
-		}
+	if err := restored.Restore(&snapshot); err != nil || len(restored.table.Notes) != 1 || restored.table.Note(1, "k") != first {
+		t.Errorf("notes = %+v, %v; want only %+v", restored.table.Notes, err, first)
 	}
 }

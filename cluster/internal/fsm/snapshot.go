@@ -120,10 +120,6 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 
 	m.events.Catch(m.table.Index, i.Metadata.Events)
-	if len(t.Notes) == 0 && t.ID == m.table.ID { // keep this node's notes, since Segue 0.1.0 omits notes from snapshots
-		t.Notes = m.table.Notes
-	}
-
 	m.table, m.former = t, i.Metadata.Former
 	m.losses.restore(i.Metadata.Losses, t)
 	m.setMirrors(i.Metadata.Mirrors)

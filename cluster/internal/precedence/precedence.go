@@ -187,7 +187,7 @@ func (t *Tracker) Yields(now time.Duration, other ID) bool {
 	case !own.Contents.FormedEmpty:
 		return false
 	case own.Contents.NeverUsed && own.UsedFor == 0:
-		return !heard || r.used || r.older // up to Segue 0.4.0, a cluster sends no claim and never yields
+		return !heard || r.used || r.older // a cluster that sends no claim never yields
 	}
 
 	return r.used && r.earlier && !r.later

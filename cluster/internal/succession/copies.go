@@ -71,7 +71,7 @@ func (d *decider) standings(o *orphan) (own, mirrored coverage.Standing) {
 }
 
 // mirrorIsBetter reports whether the former mirror's copy is better than the owner's. If the owner's node reports no
-// standing, it runs an older version of Segue and keeps its shard.
+// standing, it keeps its shard.
 func (d *decider) mirrorIsBetter(o *orphan) bool {
 	own, mirrored := d.standings(o)
 	_, described := d.ev.Members[o.Owner].Offer.Standings[o.id]

@@ -60,7 +60,7 @@ type Offer struct {
 	Inc segue.Incarnation
 	// Shards are those that Inc owned, and some that the node has as a former mirror.
 	Shards []segue.ShardID
-	// Standings describes the owned copies, and all those of a former mirror. Segue 0.5.0 and earlier report none.
+	// Standings describes the owned copies, and all those of a former mirror.
 	Standings map[segue.ShardID]coverage.Standing
 }
 

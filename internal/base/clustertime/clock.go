@@ -25,8 +25,7 @@ const (
 	sampleLife = 10 * time.Second // exceeds the longest interval between the leader's polls of a node
 )
 
-// A Reading is a node's report of its clocks, in Unix nanoseconds. It is part of the wire format, and is zero from
-// versions before 0.5.0.
+// A Reading is a node's report of its clocks, in Unix nanoseconds. It is part of the wire format.
 type Reading struct {
 	Wall    int64 `msgpack:"w,omitempty"`
 	Cluster int64 `msgpack:"c,omitempty"` // 0 if the node does not know the cluster's time

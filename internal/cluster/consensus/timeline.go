@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Keys in Raft's stable store. Segue 0.5.0 and earlier ignore them.
+// Keys in Raft's stable store.
 const (
 	keyTimeline  = "Timeline"
 	keyAbandoned = "Abandoned" // present from [Raft.AbandonLog] until the log is deleted

@@ -9,7 +9,7 @@ import (
 const operatorPrefix = "operator."
 
 // Operator returns the command that yields an event of type operator.OPERATION and changes
-// nothing. Versions of Segue before 0.3.0 derive no event from it.
+// nothing.
 func Operator(operation, text string) ownership.Command {
 	return notes.Operator.Announce(operation, text)
 }

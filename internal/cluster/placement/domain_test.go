@@ -27,7 +27,7 @@ func TestMirrorReplacement(t *testing.T) {
 		{"no profile yet", profiles{owner, {Zone: "a"}}, false, 2, 2},
 		{"the mirror is low on memory", profiles{owner, {LowMemory: true}, {}}, false, 2, 2},
 		{"a drain waits for the replacement", profiles{owner}, true, 3, 2},
-		{"a drain without a replacement", profiles{owner, {}, {LowMemory: true}}, true, 2, 0},
+		{"a drain without a replacement", profiles{owner, {}, {LowMemory: true, MemoryPercent: 90}}, true, 2, 0},
 		{"an owner of Segue 0.1.0", nil, true, 3, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -93,9 +93,7 @@ func lastResortMirrors(t *ownership.Table, s *ownership.Shard) []segue.NodeID {
 
 	return Eligible(t, func(m *ownership.Member) bool {
 		p := t.Profiles[m.Node]
-		if p.MemoryPercent > 0 { // Segue 0.4.0 reports no usage, and has no last resort
-			p.LowMemory = p.MemoryPercent >= acceptsBelow
-		}
+		p.LowMemory = p.MemoryPercent >= acceptsBelow
 
 		return m.Node != s.Owner && !m.Suspended && !p.Declines()
 	})

@@ -85,8 +85,7 @@ func parkingHosts(t *ownership.Table, id segue.ShardID, hosts []segue.NodeID) []
 	case q != nil && !parking:
 		preferred = t.Shards[q.Home].Owner
 	case q == nil && parking:
-		// The shard was held again while being parked, so its target refused even opaque records, as Segue 0.1.0
-		// can. Prefer another release.
+		// The shard was held again while being parked, so its target refused even opaque records. Prefer another release.
 		refused := func(host segue.NodeID) bool { return t.Members[host].Release == t.Members[s.Assigned].Release }
 		if others := slices.DeleteFunc(slices.Clone(hosts), refused); len(others) > 0 {
 			return others

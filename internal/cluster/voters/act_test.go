@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
@@ -13,6 +14,7 @@ func (w *world) view() voters.View {
 	return voters.View{
 		Now: w.now, Leader: w.leader, Term: l.term, Servers: l.config(), ConfigIndex: l.configIndex(), Commit: l.commit,
 		Changed: w.changed, Table: w.table, Progress: w.progress, Leaving: w.leaving, Wanted: w.wanted,
+		Standbys: ownership.MaxMembers, // the properties require every member in the configuration
 	}
 }
 

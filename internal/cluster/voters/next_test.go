@@ -31,7 +31,7 @@ func rest(t *testing.T) *voters.View {
 
 	v := &voters.View{
 		Now: now, Leader: node(1), Term: 3, ConfigIndex: 80, Commit: 100, Changed: now.Add(-time.Hour), Table: ownership.New(),
-		Progress: map[segue.NodeID]voters.Progress{}, Leaving: map[segue.NodeID]time.Time{}, Wanted: 3,
+		Progress: map[segue.NodeID]voters.Progress{}, Leaving: map[segue.NodeID]time.Time{}, Wanted: 3, Standbys: voters.Standbys,
 	}
 	v.Table.Apply(1, ownership.Genesis{
 		Cluster: "donation", ID: ownership.ClusterID{7}, Generation: 1, Shards: 1, Hash: ownership.ShardHash, Expect: 3,

@@ -16,10 +16,6 @@ func (k *planner) standbys() []nodeState {
 
 // entrant returns the member that should be added to the configuration, or nil.
 func (k *planner) entrant() *nodeState {
-	if k.view.Standbys == 0 && len(k.newcomer) > 0 {
-		return &k.newcomer[0]
-	}
-
 	i := slices.IndexFunc(k.newcomer, func(x nodeState) bool { return !x.member.Suspended })
 	if i < 0 {
 		return nil
@@ -38,19 +34,12 @@ func (k *planner) entrant() *nodeState {
 	return nil
 }
 
-// surplusStandby returns the nonvoter that should become an observer, or nil. The node must have answered this
-// leader, which otherwise cannot know whether the node's version of Segue supports observers.
+// surplusStandby returns the nonvoter that should become an observer, or nil.
 func (k *planner) surplusStandby() *nodeState {
 	standbys := k.standbys()
-	if k.view.Standbys == 0 || len(standbys) <= k.view.Standbys {
+	if len(standbys) <= k.view.Standbys {
 		return nil
 	}
 
-	for i := len(standbys) - 1; i >= k.view.Standbys; i-- {
-		if !k.view.Progress[standbys[i].id].Heard.IsZero() {
-			return &standbys[i]
-		}
-	}
-
-	return nil
+	return &standbys[len(standbys)-1]
 }

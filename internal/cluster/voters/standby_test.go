@@ -25,9 +25,6 @@ func TestStandbys(t *testing.T) {
 		{"a silent standby is replaced", func(v *voters.View) { join(v, 6, "1.0.0", true); alter(v, 4, miss(3)) }, voters.AddNonvoter, 6},
 		{"a fenced standby is replaced", func(v *voters.View) { join(v, 6, "1.0.0", true); fence(v, 4) }, voters.AddNonvoter, 6},
 		{"the worst of too many is removed", func(v *voters.View) { third(v, "1.0.0"); drain(v, 4) }, voters.Remove, 4},
-		{"one that never answered stays", func(v *voters.View) { third(v, "1.0.0"); delete(v.Progress, node(6)) }, voters.None, 0},
-		{"without a limit all stay", func(v *voters.View) { third(v, "1.0.0"); v.Standbys = 0 }, voters.None, 0},
-		{"without a limit all are added", func(v *voters.View) { join(v, 6, "1.0.0", true); v.Standbys = 0 }, voters.AddNonvoter, 6},
 	} {
 		v := rest(t)
 		v.Standbys = 2

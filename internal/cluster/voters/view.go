@@ -41,8 +41,7 @@ type View struct {
 	// Wanted is the number of voters: 1, 3 or 5. An even number counts as the odd
 	// one below it, and less than 1 as 1. See [Wanted].
 	Wanted int
-	// Standbys is the number of nonvoters to keep; see [Standbys]. With 0, every member is
-	// in the configuration.
+	// Standbys is the number of nonvoters to keep; see [Standbys]. It must be positive.
 	Standbys int
 }
 
