@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -32,7 +33,7 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 		return nil, err
 	}
 
-	if err := c.mayJoin(&req); err != nil {
+	if err := cmp.Or(c.mayJoin(&req), c.awaitOlderMembers()); err != nil {
 		return nil, err
 	}
 

@@ -59,34 +59,50 @@ func (c *Cluster) olderPeers() []gossip.Member {
 	})
 }
 
-// hearOlderMembers keeps the leader from suspending or fencing the older members that still run. They cannot renew their
-// leases here, but their memory may hold the only copy of a shard.
-func (c *Cluster) hearOlderMembers(t *ownership.Table) {
+// olderMembers returns the members that [Cluster.olderPeers] shows to be running.
+func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) {
 	for _, peer := range c.olderPeers() {
-		if m := t.Members[peer.Node]; m.Start == peer.Start {
-			c.leases.Hear(&m, math.MaxInt64, c.cfg.Clock())
+		if m := t.Members[peer.Node]; m.Start == peer.Start && !m.Fenced {
+			members = append(members, m)
 		}
+	}
+
+	return members
+}
+
+// hearOlderMembers keeps the leader from suspending or fencing an older member that still runs. It cannot renew its
+// lease here, but its memory may hold the only copy of a shard.
+func (c *Cluster) hearOlderMembers(t *ownership.Table) {
+	for _, m := range c.olderMembers(t) {
+		c.leases.Hear(&m, math.MaxInt64, c.cfg.Clock())
 	}
 }
 
-// checkVersions returns an error while an older node runs that is a member, or a candidate to form the cluster. This node
-// could not reach its shards, and by turning ready would let an orchestrator stop it. An older node that the local table
-// shows to be no member cannot become one, and is ignored.
+// awaitOlderMembers refuses to admit a node while an older member runs. The node could not reach that member's shards, and
+// by turning ready would let an orchestrator stop it. It runs on the leader.
+func (c *Cluster) awaitOlderMembers() (wait error) {
+	c.machine.View(func(t *ownership.Table) {
+		if older := c.olderMembers(t); len(older) > 0 {
+			wait = fmt.Errorf("%w: %w", olderError(older[0].Name), segue.ErrRetry)
+		}
+	})
+
+	return wait
+}
+
+// checkVersions stands in for [Cluster.awaitOlderMembers] unless a node of this version leads. Gossip cannot tell whether an
+// older node is a member, so each one that runs keeps this node from joining or forming a cluster.
 func (j *joiner) checkVersions(ctx context.Context) error {
+	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
+		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.c.protocols.max
+	}) {
+		return nil
+	}
+
 	j.greetUnknownVersions(ctx)
 
-	for _, peer := range j.c.olderPeers() {
-		outside := !inCluster(peer) && slices.ContainsFunc(j.gossip.Members(), inCluster)
-
-		j.c.machine.View(func(t *ownership.Table) {
-			if m := t.Members[peer.Node]; t.Formed() {
-				outside = m.Fenced || m.Start != peer.Start
-			}
-		})
-
-		if !outside {
-			return olderError(peer.Name.String())
-		}
+	if older := j.c.olderPeers(); len(older) > 0 {
+		return olderError(older[0].Name.String())
 	}
 
 	return nil
@@ -99,7 +115,8 @@ func (j *joiner) greetUnknownVersions(ctx context.Context) {
 	var greeting sync.WaitGroup
 
 	for _, m := range j.gossip.Members() {
-		if m.Status.Live() && m.Meta.ProtoMax == j.c.protocols.min && j.c.intros.start(m.Node) != m.Start && !j.c.intros.refused(m.Node, m.Start) {
+		known := j.c.intros.start(m.Node) == m.Start || j.c.intros.refused(m.Node, m.Start)
+		if m.Status.Live() && m.Meta.ProtoMax == j.c.protocols.min && !known {
 			greeting.Go(func() { _ = j.c.Greet(ctx, m.Node) }) // the handshake records its outcome
 		}
 	}

@@ -54,7 +54,7 @@ func (r *running) waitsFor(t *testing.T, older *running) {
 	r.says(t, words)
 	<-time.After(2 * cluster.DefaultFenceAfter)
 
-	if why := r.Waiting(); why == nil || !strings.Contains(why.Error(), words) || !strings.HasSuffix(why.Error(), upgradeAdvice) {
+	if why := r.Waiting(); why == nil || !strings.Contains(why.Error(), words) || !strings.Contains(why.Error(), upgradeAdvice) {
 		t.Errorf("Waiting = %v, want %q and %q", why, words, upgradeAdvice)
 	}
 }
@@ -149,7 +149,9 @@ func TestLeaderSparesAnOlderMember(t *testing.T) {
 		voter := cluster.Config{Keys: k, Expect: 1, Voters: 1, Keeper: true, DataDir: t.TempDir(), Bind: bed.unusedAddr()}
 		first := older.start(t, bed, voter)
 		host := older.start(t, bed, cluster.Config{Keys: k, Join: []string{first.GossipAddr()}, Voters: 1})
-		poll(t, "the host has a lease and no vote", func() bool { return host.Leased() && at(first, host.ID()).Raft == membership.RoleNonvoter })
+		poll(t, "the host has a lease and no vote", func() bool {
+			return host.Leased() && at(first, host.ID()).Raft == membership.RoleNonvoter
+		})
 
 		first.crash(t)
 		voter.Name = first.name
