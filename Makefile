@@ -11,8 +11,6 @@ PKG  ?= ./...
 TEST_FLAGS ?=
 # The other modules that "make build", "make test", "make lint" and "make race" cover.
 MODULES ?= otelsegue examples/integrations test/external test/platform/kubernetes
-# The released commits, oldest first.
-RELEASED := $(shell cut -c -8 .ci/released)
 EXTERNAL := $(GO) -C test/external
 # Leaves out the default tests of a package that also has tests behind a tag.
 TAGGED := "$(CURDIR)/.ci/tagged"
@@ -172,19 +170,8 @@ passing: ## pass clients between real processes of this version and of Segue 0.5
 deploys: ## deploy DEPLOYS releases that each add or remove a feature, behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run TestGoodDeploys ./traffic -args -deploys $(or $(DEPLOYS),20) $(if $(filter on,$(BUSY)),-busy)
 
-api: ## check that the exported API is compatible with that of each release, as recorded in .ci/apicheck/released
-	$(GO) -C .ci/apicheck vet
-	$(GO) -C .ci/apicheck test
-	$(GO) -C .ci/apicheck run . -additions ../api-additions check ../.. $(RELEASED:%=released/%.zip)
-	$(GO) -C .ci/apicheck run . check ../../otelsegue $(RELEASED:%=released/%-otelsegue.zip)
-
-.PHONY: api-record
-api-record: ## record the API of each release; needs the Git history
-	sources=$$(mktemp -d); trap 'rm -rf "$$sources"' EXIT; \
-	for commit in $(RELEASED); do \
-	  git archive --prefix=$$commit/ $$commit | tar -x -C "$$sources"; \
-	  $(GO) -C .ci/apicheck run . record "$$sources/$$commit" released/$$commit.zip; \
-	  $(GO) -C .ci/apicheck run . record "$$sources/$$commit/otelsegue" released/$$commit-otelsegue.zip; done
+api: ## check the types of the examples and guides of the previous release against this source; needs the Git history
+	$(GO) test -tags e2e -count=1 -run TestPreviousReleaseCompiles ./test/process/api
 
 endurance: ## replace all nodes 50 times, pause 200 owners and kill leaders, and judge the pauses; needs a quiet machine
 	E2E_TIMES=$(or $(E2E_TIMES),25) $(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v -run '$(ENDURANCE)' ./e2e -args -judge-times
@@ -248,6 +235,7 @@ bench: ## run the benchmarks, with output for benchstat
 
 docs: ## regenerate the reference pages from the code
 	$(GO) test -tags programs -count=1 -run Reference ./test/process/docs -update
+	$(GO) test -count=1 -run TestListMatchesTheSource ./test/process/api -update
 
 tutorial: ## run the tutorial, the production guide and segue dev outside the checkout; needs curl, nginx and promtool
 	$(GO) test -tags e2e -count=1 -run 'TestTutorial|TestProductionGuide|TestDev' ./test/process/docs
@@ -293,7 +281,6 @@ tidy: ## check that go.mod and go.sum are tidy
 	$(GO) -C examples/integrations mod tidy -diff
 	$(EXTERNAL) mod tidy -diff
 	$(GO) -C test/platform/kubernetes mod tidy -diff
-	$(GO) -C .ci/apicheck mod tidy -diff
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify
 

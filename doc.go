@@ -28,13 +28,12 @@
 //	node/live, stream          events and calls for browsers; the items of a stream
 //	handoff/section            containers for large states
 //	store/pgstore              state in PostgreSQL
-//	takeover                   inherited listeners, for deploys on one machine
 //	otelsegue                  OpenTelemetry traces; a separate module
 //
 // Programs outside the cluster call processes with package client, and operate the cluster with
-// package admin. Packages cluster, handoff and cmd, and those below cluster and cmd, implement
-// Segue; services should not import them. ARCHITECTURE.md describes every package, and
-// docs/README.md is the manual.
+// package admin. docs/reference/api.txt lists the supported names. It leaves out packages cluster
+// and handoff, which implement Segue, and names whose comment says "Unsupported". ARCHITECTURE.md
+// describes every package, and docs/README.md is the manual.
 //
 // # Other names
 //

@@ -1,6 +1,5 @@
-// Package cluster is a node's control plane, which services should not import: they use package node. It discovers
-// other nodes, agrees with them on shard ownership and holds the node's lease. On the leader, it also makes the
-// shard assignments.
+// Package cluster is a node's control plane. It discovers other nodes, agrees with them on shard ownership and
+// holds the node's lease. On the leader, it also makes the shard assignments.
 //
 //	gossip      discovery and failure detection; only a hint
 //	consensus   the Raft log, which every node applies
@@ -10,6 +9,8 @@
 //
 // A [Cluster] connects them over one TLS port. It is independent of handoffs: package node
 // connects it with package handoff.
+//
+// Unsupported: any release may change this package. Services use package node.
 //
 // # Guarantees
 //

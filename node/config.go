@@ -143,7 +143,7 @@ type Config struct {
 	// RolloutHooks run during any rollout to this release. Default: none.
 	RolloutHooks RolloutHooks
 	// Takeover is the path of a unix socket through which a new node inherits the Ops, Gateway and Admin listeners
-	// from an older node on the same machine, and then joins that node's cluster; see package takeover. Default:
+	// from an older node on the same machine, and then joins that node's cluster. Default:
 	// listeners are not inherited.
 	Takeover string
 
@@ -262,6 +262,8 @@ type Config struct {
 	//
 	// Network opens all sockets. Tests set it and Clock to run in-memory clusters under
 	// testing/synctest. Such a node does not delay turns for lack of CPU. Default: the operating system's network.
+	//
+	// Unsupported: package seguetest sets it.
 	Network gossip.Network
 	// Clock is the time source of leases and timers, in nanoseconds. It must be monotonic and
 	// advance while the machine is suspended. Default: the operating system's boot clock.

@@ -26,7 +26,9 @@ func (l EventLog[E]) MarshalJSON() ([]byte, error) { return l.log.Container().Ma
 // UnmarshalJSON replaces the log.
 func (l *EventLog[E]) UnmarshalJSON(b []byte) error { return l.log.Container().UnmarshalJSON(b) }
 
-// Inner is for Segue's codec and runtime. Applications should not call it.
+// Inner is for Segue's codec and runtime.
+//
+// Unsupported: only Segue's own packages may use it.
 func (l *EventLog[E]) Inner(in wire.Inside) wire.Content { return l.log.Container().Inner(in) }
 
 // EachEvent returns an op, for a step of the state's schema, that applies ops to each event of the [EventLog] in

@@ -188,5 +188,7 @@ func QueryWithCursor[S, M, R, E any](
 	return reply, at.Cursor(), err
 }
 
-// Inner is for package live. Applications should not call it.
+// Inner is for package live.
+//
+// Unsupported: only Segue's own packages may use it.
 func (n *Node) Inner(wire.Inside) *gateway.Gateway { return n.calls.Gateway }

@@ -44,7 +44,9 @@ func (m Members) MarshalJSON() ([]byte, error) { return m.set.MarshalJSON() }
 // UnmarshalJSON replaces the members.
 func (m *Members) UnmarshalJSON(b []byte) error { return m.set.UnmarshalJSON(b) }
 
-// Inner is for Segue's codec and runtime. Applications should not call it.
+// Inner is for Segue's codec and runtime.
+//
+// Unsupported: only Segue's own packages may use it.
 func (m *Members) Inner(in wire.Inside) wire.Content { return m.set.Inner(in) }
 
 // A PresenceChange tells a process that a member has joined or left.

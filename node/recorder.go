@@ -10,10 +10,14 @@ import (
 
 // A TurnRecorder provides a [Turn] without a node, and reports its effects instead of applying
 // them. Tests normally use it through seguetest.NewTurn.
+//
+// Unsupported: only Segue's own packages may use it.
 type TurnRecorder struct{ r host.Recorder }
 
 // NewTurnRecorder returns a recorder for the process at address. The kinds must include that of
 // the process and those that it sends to. The logger is required.
+//
+// Unsupported: only Segue's own packages may use it.
 func NewTurnRecorder(address string, log *slog.Logger, kinds ...Kind) (*TurnRecorder, error) {
 	r, err := host.NewRecorder(address, log, definitions(kinds))
 	if err != nil {

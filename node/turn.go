@@ -46,7 +46,9 @@ func (t *Turn) Token() segue.Token { return (*host.Turn)(t).Token() }
 // The gate "answers" also gives both releases the same Now, so it can compare results that depend on the time.
 func (t *Turn) Now() time.Time { return (*host.Turn)(t).Now().Time }
 
-// Instant is [Turn.Now] with its uncertainty. It is for Segue's own packages.
+// Instant is [Turn.Now] with its uncertainty.
+//
+// Unsupported: only Segue's own packages may use it.
 func (t *Turn) Instant(wire.Internal) clustertime.Instant { return (*host.Turn)(t).Now() }
 
 // Rand returns a source of random numbers for this turn.

@@ -35,6 +35,8 @@ func AfterLoad[T any](rebuild func(*T) error) Part {
 
 // Rebuild runs the [AfterLoad] hook on the value that v points to. Decoding runs the hook itself, except on the
 // parts of a state that is sent in chunks (see [Share]): call Rebuild once the parts are assembled.
+//
+// Unsupported: only Segue's own packages may use it.
 func Rebuild(s Schema, v any) error {
 	if err := s.core().rebuild(v); err != nil {
 		return s.core().placeAtHead(err)
@@ -66,6 +68,8 @@ func (c *chain) loaded(v any) error {
 // error is of [ClassChanged] and names the field if shared pointers would become copies, an empty map would become
 // nil, or a codec would return another value. The share says whether v is a whole state or only a part of a state
 // that is sent in chunks.
+//
+// Unsupported: only Segue's own packages may use it.
 func Survives(s Schema, v any, b []byte, share Share) error {
 	if err := s.core().survives(v, b, share); err != nil {
 		return s.core().placeAtHead(err)

@@ -8,6 +8,8 @@ import (
 
 // PlanFor compares two releases' manifests for one kind. Both sides reach the same verdict
 // from the same manifests.
+//
+// Unsupported: only Segue's own packages may use it.
 func PlanFor(local, peer Manifest) Plan {
 	p := Plan{Kind: local.Kind, LocalHead: local.Head, PeerHead: peer.Head}
 

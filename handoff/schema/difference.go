@@ -10,6 +10,8 @@ import (
 // Difference returns the path of the first field, by wire name, in which two encoded states of
 // version v differ, such as "Items[3].Price". It returns "" if they are equal or differ at the
 // top level. The path contains no state data: for a map, it names the field but not the key.
+//
+// Unsupported: only Segue's own packages may use it.
 func Difference(s Schema, v Version, a, b []byte) string {
 	c := s.core()
 	if bytes.Equal(a, b) || !c.knows(v) {

@@ -31,7 +31,7 @@
 //   - Guide what a rollback preserves: [KeyBy], [Group].
 //   - Check an old version, change the limits, or get an error instead of a panic: [Was], [WithLimits], [Define].
 //
-// The remaining names are for nodes and tools:
+// The remaining names are for nodes and tools. Those whose comment says "Unsupported" may change in any release:
 //
 //   - Describe versions: [Schema], [History], [Shape], [ShapeFor], [ParseShape], [Fingerprint],
 //     [ParseFingerprint], [Undeclared], [Dropped], [Narrows], [Validates].

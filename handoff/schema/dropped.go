@@ -7,6 +7,8 @@ import (
 
 // Dropped returns the paths of the fields of version v that a later step removes with [Drop], such as
 // "Items[].Price". It follows a field through [Rename], but through no other change of its path.
+//
+// Unsupported: only Segue's own packages may use it.
 func Dropped(s Schema, v Version) (paths []string) {
 	for _, step := range slices.Backward(s.core().steps) {
 		if step.from >= v {

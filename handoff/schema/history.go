@@ -3,6 +3,8 @@ package schema
 import "errors"
 
 // A Revision describes one version of a kind.
+//
+// Unsupported: only Segue's own packages may use it.
 type Revision struct {
 	// Version is its number.
 	Version Version
@@ -16,6 +18,8 @@ type Revision struct {
 }
 
 // History returns all versions that s can read and write, oldest first.
+//
+// Unsupported: only Segue's own packages may use it.
 func History(s Schema) []Revision {
 	c := s.core()
 	h := make([]Revision, len(c.versions))
@@ -33,6 +37,8 @@ func History(s Schema) []Revision {
 
 // Undeclared returns nil if two shapes are equal. Otherwise it returns an error for each
 // change from older to newer, with the op that would declare it.
+//
+// Unsupported: only Segue's own packages may use it.
 func Undeclared(older, newer Shape) error {
 	if older.Equal(newer) {
 		return nil

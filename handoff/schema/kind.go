@@ -56,6 +56,8 @@ type Codec interface {
 
 // A Mover converts a state between versions. Every error is an [*Error]. The Ctx identifies
 // the process and may be nil.
+//
+// Unsupported: only Segue's own packages may use it.
 type Mover interface {
 	// EncodeAs encodes a value of the head, or a pointer to one, in the head or an older
 	// version. It does not modify the value, which must not change during the call.

@@ -19,6 +19,8 @@ const (
 //
 // It has an effect only on a kind from [Kind.ForTransfer], because reused parts are not checked against the
 // limits. The zero value is ready for use, by one goroutine at a time.
+//
+// Unsupported: only Segue's own packages may use it.
 type Memo struct {
 	roots map[*splice]*cell
 

@@ -12,6 +12,8 @@ import (
 )
 
 // A Mismatch is a field in which two encoded values differ.
+//
+// Unsupported: only Segue's own packages may use it.
 type Mismatch struct {
 	// Path has wire names, and "[]" for any element of a list or map, as in "Items[].Price". It
 	// contains no data, and is empty for the value as a whole.
@@ -27,6 +29,8 @@ func (m Mismatch) Values() (a, b string) { return m.n.text(m.a), m.n.text(m.b) }
 // Mismatches returns the fields in which two encodings of version v differ, each path once. Lists
 // of unequal length and maps with unequal keys differ as a whole. A nil list or map equals an
 // empty one.
+//
+// Unsupported: only Segue's own packages may use it.
 func Mismatches(s Schema, v Version, a, b []byte) []Mismatch {
 	var (
 		found mismatches

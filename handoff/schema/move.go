@@ -138,6 +138,8 @@ func (c *chain) reads(b []byte) bool {
 
 // Validates reports whether decoding the head runs code of the service, such as an invariant or a
 // custom decoder. Two releases may then accept different values although their fingerprints are equal.
+//
+// Unsupported: only Segue's own packages may use it.
 func Validates(s Schema) bool {
 	c := s.core()
 

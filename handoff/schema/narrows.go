@@ -4,6 +4,8 @@ import "slices"
 
 // Narrows reports whether the step from version v may lose data that a value of that version holds. Unlike the step's [Loss], it
 // disregards changes to the fields that the step has added, such as a [Convert] that only guards the way back.
+//
+// Unsupported: only Segue's own packages may use it.
 func Narrows(s Schema, v Version) bool {
 	steps := s.core().steps
 

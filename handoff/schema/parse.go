@@ -12,6 +12,8 @@ import (
 )
 
 // ParseShape parses the canonical format of [Shape.String].
+//
+// Unsupported: only Segue's own packages may use it.
 func ParseShape(text string) (Shape, error) {
 	p := shapeParser{rest: text}
 

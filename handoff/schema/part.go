@@ -31,6 +31,8 @@ type Ctx struct {
 	// if it is large enough.
 	Memory []byte
 	// Memo is optional, and lets EncodeAs reuse its previous conversion of the same state.
+	//
+	// Unsupported: only Segue's own packages may use it.
 	Memo *Memo
 }
 

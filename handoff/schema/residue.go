@@ -32,6 +32,8 @@ const residueFormat = 1
 // Finalize returns r without the parts that only versions below oldest or above newest need.
 // This is irreversible: a state that is later converted to such a version gets the steps'
 // defaults.
+//
+// Unsupported: only Segue's own packages may use it.
 func (r Residue) Finalize(oldest, newest Version) (Residue, error) {
 	m, err := r.open()
 	if err != nil || m == nil {
@@ -47,6 +49,8 @@ func (r Residue) Finalize(oldest, newest Version) (Residue, error) {
 
 // MapValues returns r with each encoded value in it replaced by the result of f, in a fixed order. Nodes use it to
 // remove time zones for a peer that runs Segue 0.1.0, which reads only UTC times.
+//
+// Unsupported: only Segue's own packages may use it.
 func (r Residue) MapValues(f func(value []byte) []byte) (Residue, error) {
 	m, err := r.open()
 	if err != nil || m == nil {

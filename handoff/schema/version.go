@@ -29,6 +29,8 @@ const MaxVersions = 1024
 type Fingerprint [8]byte
 
 // ParseFingerprint parses the format of [Fingerprint.String].
+//
+// Unsupported: only Segue's own packages may use it.
 func ParseFingerprint(s string) (Fingerprint, error) {
 	var f Fingerprint
 	if len(s) != hex.EncodedLen(len(f)) {

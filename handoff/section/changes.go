@@ -8,6 +8,8 @@ import (
 // Changes records the container entries that one turn changes. A handoff may be copying the same state in chunks,
 // and tracking changes for that with [Layout.Follow]. Changes does not reset that tracking, and its result can be
 // read more than once.
+//
+// Unsupported: only Segue's own packages may use it.
 type Changes struct {
 	layout *Layout
 	ends   []func()

@@ -7,6 +7,8 @@ import (
 
 // An Entry is a single entry of a [Piece]. It is transferred separately when it has residue: data that only other
 // releases can represent, which is carried with it undecoded.
+//
+// Unsupported: only Segue's own packages may use it.
 type Entry struct {
 	Container string // the container's name
 	Key       []byte // encoded

@@ -11,6 +11,8 @@ import (
 
 // A Layout locates the containers in a state type, so that a node can send a state in chunks. It is immutable. Its
 // methods take pointers to that type, and must not run concurrently with a turn unless documented otherwise.
+//
+// Unsupported: only Segue's own packages may use it.
 type Layout struct {
 	typ    reflect.Type
 	fields []place
@@ -23,6 +25,8 @@ type place struct {
 }
 
 // A Piece is one chunk of a state: a subset of its entries, to be merged into another copy of the state.
+//
+// Unsupported: only Segue's own packages may use it.
 type Piece struct {
 	// State has the state's type and holds only these entries. It shares only immutable data
 	// with its source, so turns can continue.
@@ -36,6 +40,8 @@ type Piece struct {
 
 // LayoutOf returns the layout of a struct type, or nil if none of its direct fields is a
 // container.
+//
+// Unsupported: only Segue's own packages may use it.
 func LayoutOf(t reflect.Type) *Layout {
 	l := &Layout{typ: t}
 

@@ -151,5 +151,7 @@ func (m *Map[K, V]) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Inner is for Segue's codec and runtime. Applications should not call it.
+// Inner is for Segue's codec and runtime.
+//
+// Unsupported: only Segue's own packages may use it.
 func (m *Map[K, V]) Inner(wire.Inside) wire.Content { return (*content[K, V])(m) }

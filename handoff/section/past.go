@@ -7,6 +7,8 @@ import (
 
 // A Past is a snapshot of a state's containers, taken by [Layout.Keep]. Its cost depends on
 // the entries that change afterwards, not on the size of the state.
+//
+// Unsupported: only Segue's own packages may use it.
 type Past struct {
 	layout *Layout
 	state  any

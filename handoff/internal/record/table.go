@@ -27,6 +27,8 @@ type Limits struct {
 }
 
 // WithDefaults fills the zero fields.
+//
+// Unsupported: only Segue's own packages may use it.
 func (l Limits) WithDefaults() Limits {
 	l.Mailbox = cmp.Or(l.Mailbox, 1024)
 	l.MailboxBytes = cmp.Or(l.MailboxBytes, 8<<20)
@@ -41,6 +43,8 @@ func (l Limits) WithDefaults() Limits {
 
 // Reply returns the size of the largest reply to r that can be cached, in bytes: the whole budget for r's type of
 // client. Replies to queries are not cached, and have no such limit.
+//
+// Unsupported: only Segue's own packages may use it.
 func (l Limits) Reply(r *Request) int {
 	switch {
 	case r.N == 0:

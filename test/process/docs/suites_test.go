@@ -11,7 +11,7 @@ import (
 
 // tools are the targets of the Makefile that are not suites. Any other target must be run by a script.
 var tools = []string{
-	"help", "help-all", "check", "ci", "nightly", "bench", "docs", "golden", "fmt", "demo", "dist", "api-record",
+	"help", "help-all", "check", "ci", "nightly", "bench", "docs", "golden", "fmt", "demo", "dist",
 	"image", "cookie", "compose", "up", "next", "rollout", "undo", "down", "variables", "overlay",
 }
 
