@@ -17,7 +17,8 @@ import (
 const previousVersion = "0.7.0"
 
 // upgradeAdvice names the two ways from an older version of Segue to this one.
-const upgradeAdvice adviceError = "deploy Segue " + previousVersion + " first, or stop all nodes and start them on the same data directories"
+const upgradeAdvice adviceError = "deploy Segue " + previousVersion + " first or, if the nodes have checkpoints or durability, " +
+	"stop all of them and start this version on the same data directories"
 
 // A protocolRange is the inclusive range of the protocol versions that a node speaks, and its version of Segue.
 type protocolRange struct {

@@ -10,7 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 )
 
-const upgradeAdvice = "deploy Segue 0.7.0 first, or stop all nodes and start them on the same data directories"
+const upgradeAdvice = "deploy Segue 0.7.0 first or, if the nodes have checkpoints or durability, " +
+	"stop all of them and start this version on the same data directories"
 
 // A version is a released version of Segue, and the highest protocol that it speaks.
 type version struct {
