@@ -298,11 +298,14 @@ var ways = []way{
 	}},
 }
 
-// detaching lists the ways on which Segue 0.2.0 to 0.7.0 move time zones to an entry of the record.
-var detaching = []string{"parking-opaque", "checkpoint", "backup"}
+// The ways on which Segue 0.2.0 to 0.7.0 move time zones to an entry of the record.
+var (
+	detaching              = []string{"parking-opaque", "checkpoint", "backup"}
+	detachingForContainers = []string{"store", "store-delta", "recall"}
+)
 
 // The golden files hold one record of each way, and for each condition a digest of all specimens. They were written by
-// Segue 0.2.0, except for those of the [detaching] ways.
+// Segue 0.2.0, except for the zoned ones.
 func TestImagesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 
@@ -337,6 +340,11 @@ func TestImagesKeepTheirBytes(t *testing.T) {
 			}
 
 			wiretest.Golden(t, name, encode(specimen{condition: "live", timers: true, outbox: true, zones: true}))
+
+			if slices.Contains(detachingForContainers, w.name) {
+				name += "-zoned"
+			}
+
 			wiretest.Golden(t, name+"-digests", digests)
 		})
 	}
