@@ -10,7 +10,7 @@ import (
 // A move's allocations on both nodes, apart from the state, determine how often the garbage collector runs. The
 // race detector allocates too.
 func TestAllocationsOfMoves(t *testing.T) { // not parallel: it counts what all of the program allocates
-	const n, mostAllocations, mostBytes = 4000, 14, 3200
+	const n, mostAllocations, mostBytes = 4000, 14, 4500 // up to 1,300 of these bytes are in the retransmission buffer, until a ping
 
 	// Each processor fills its own pools, so the totals grow with the number of processors.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
