@@ -239,6 +239,7 @@ type page struct {
 	conn   *websocket.Conn
 	lastID int
 	mute   atomic.Bool
+	pieces []byte // of an unfinished event
 
 	mu     sync.Mutex
 	events []string
@@ -267,6 +268,13 @@ func (p *page) receive() bool {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	p.pieces = append(p.pieces, rest...)
+	if err == nil && !bytes.HasSuffix(p.pieces, []byte("\n\n")) {
+		return true
+	}
+
+	rest, p.pieces = p.pieces, nil
 
 	for f := range apiwire.ReadFrames(bytes.NewReader(rest), 1<<20) {
 		if f.Data != nil {
