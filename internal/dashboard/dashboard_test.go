@@ -191,7 +191,7 @@ func TestTextsAreEscaped(t *testing.T) {
 	}
 
 	ro.Opinions = []admin.Opinion{{Gate: evil, Verdict: evil, Why: evil}}
-	ro.Measurements = &admin.Measurements{Routes: []admin.RouteComparison{{Pattern: evil}}, NotJudged: []string{evil}}
+	ro.Measurements = &admin.Measurements{EntryPoints: []admin.EntryPoint{{Name: evil, Status: evil, Why: evil}, {Name: evil, Status: admin.EntryNotJudged}}}
 	ro.Ledger.Hooks = []admin.HookResult{{Hook: evil, State: evil, Target: evil, Node: evil, Message: evil}}
 	ro.Ledger.Answers = &admin.Answers{
 		Compared: []admin.ComparedHandler{{Handler: evil}}, NotCompared: []admin.NotCompared{{Handler: evil, Reason: evil}},

@@ -54,9 +54,11 @@ func TestPages(t *testing.T) {
 	ro := &c.Rollouts[0]
 	ro.Opinions = []admin.Opinion{{Verdict: "pass", Why: "latency: fine"}, {Gate: "errors", Verdict: "fail", Why: "errors: too many"}}
 	ro.Measurements = &admin.Measurements{
-		Routes:    []admin.RouteComparison{{Pattern: "GET /a", Old: admin.RouteStats{Requests: 70, P90MS: 2}, New: admin.RouteStats{Requests: 9, Failed: 8}}},
+		EntryPoints: []admin.EntryPoint{
+			{Name: "route GET /a", Status: admin.EntryFailed, Old: admin.RouteStats{Requests: 70, P90MS: 2}, New: admin.RouteStats{Requests: 9, Failed: 8}},
+			{Name: "campaign.close", Status: admin.EntryNotJudged},
+		},
 		Resources: &admin.ResourceComparison{New: admin.ResourceUsage{Nodes: 3, HeapBytes: 48 << 20, Goroutines: 400, FileDescriptors: new(uint64(1407)), CPUCores: 0.5}},
-		NotJudged: []string{"campaign.close"},
 	}
 	ro.Ledger.Hooks = []admin.HookResult{{Hook: admin.BeforeMove, State: admin.HookFailed, Target: "https://migrate", Attempts: 2, Message: "timed out"}}
 	ro.Ledger.Answers = &admin.Answers{

@@ -46,7 +46,7 @@ func Runs(r admin.RouteStats) string {
 
 // Alarming reports whether an entry point fails a gate, or is suspect.
 func Alarming(s admin.EntryStatus) bool {
-	return s != "" && s != admin.EntryIntended && s != admin.EntryPassed && s != admin.EntryNotJudged
+	return s != admin.EntryIntended && s != admin.EntryPassed && s != admin.EntryNotJudged
 }
 
 func errorShare(r admin.RouteStats) float64 {
@@ -60,9 +60,6 @@ func looksWorse(e admin.EntryPoint) bool {
 // entryPoints returns the alarming entry points, then those that look worse, then the others with the busiest first.
 func entryPoints(m *admin.Measurements) []admin.EntryPoint {
 	list := slices.Clone(m.EntryPoints)
-	if len(list) == 0 {
-		list = legacyEntryPoints(m)
-	}
 
 	group := func(e admin.EntryPoint) int {
 		return slices.Index([]bool{looksWorse(e), e.Status == admin.EntryIntended, e.Status != admin.EntryNotJudged, true}, true)
@@ -72,23 +69,6 @@ func entryPoints(m *admin.Measurements) []admin.EntryPoint {
 	slices.SortStableFunc(list[alarming:], func(a, b admin.EntryPoint) int {
 		return cmp.Or(group(a)-group(b), cmp.Compare(b.New.Requests, a.New.Requests))
 	})
-
-	return list
-}
-
-// legacyEntryPoints converts the lists of Segue 0.5.0, in which a judged route has no status.
-func legacyEntryPoints(m *admin.Measurements) (list []admin.EntryPoint) {
-	for _, r := range m.Routes {
-		list = append(list, admin.EntryPoint{Name: "route " + r.Pattern, Old: r.Old, New: r.New})
-	}
-
-	for _, name := range m.NotJudged {
-		if i := slices.IndexFunc(list, func(e admin.EntryPoint) bool { return e.Name == name }); i >= 0 {
-			list[i].Status = admin.EntryNotJudged
-		} else {
-			list = append(list, admin.EntryPoint{Name: name, Status: admin.EntryNotJudged})
-		}
-	}
 
 	return list
 }
@@ -115,7 +95,7 @@ func shortList(list []admin.EntryPoint) (rows []admin.EntryPoint, omitted []stri
 	}
 
 	for _, s := range statuses {
-		rest, label := names[s], Code(cmp.Or(string(s), "judged"))
+		rest, label := names[s], Code(string(s))
 		if shown[s] > 0 {
 			label = "more " + label
 		}

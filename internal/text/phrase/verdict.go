@@ -83,8 +83,6 @@ func (v *Verdict) weigh(m *admin.Measurements, passed bool) {
 	switch {
 	case m.Coverage != "":
 		v.Headline = "judged " + m.Coverage
-	case len(m.NotJudged) > 0:
-		v.Headline = Plural(len(m.NotJudged), "entry point", "entry points") + " had too few runs to judge"
 	case passed:
 		v.Headline = Plural(len(v.Gates), "gate passes", "gates pass")
 	default:

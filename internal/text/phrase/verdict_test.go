@@ -28,7 +28,6 @@ func TestVerdictOfPassingGates(t *testing.T) {
 		"suspect":     {of(admin.EntryPoint{Status: admin.EntrySuspect, Why: "a rejected 2"}, passed), phrase.Suspect, "a rejected 2"},
 		"excused":     {of(admin.EntryPoint{Status: admin.EntryPassed, Old: well, New: locked}), phrase.Partial, "more errors"},
 		"intended":    {of(admin.EntryPoint{Status: admin.EntryIntended, Old: well, New: locked}), phrase.Pass, "1 intended change"},
-		"Segue 0.5.0": {&admin.Measurements{Routes: []admin.RouteComparison{{Old: well, New: locked}}}, phrase.Partial, "more errors"},
 	} {
 		v := phrase.VerdictOf(&admin.Rollout{
 			Measurements: tt.m, Opinions: []admin.Opinion{{Gate: "errors", Verdict: "pass", Why: "errors: judged some routes; fine"}},

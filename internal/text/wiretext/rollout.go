@@ -1,19 +1,6 @@
 package wiretext
 
-import (
-	"fmt"
-	"strings"
-)
-
-const neededToJudge = "are needed to judge"
-
-// TooFewTurns ends the reason of a gate that has too little data on the "old" or the "new" release.
-func TooFewTurns(side string, ran float64, needed int) string {
-	return fmt.Sprintf("the %s release ran %.0f turns, %d %s", side, ran, needed, neededToJudge)
-}
-
-// IsTooFewTurns recognizes [TooFewTurns].
-func IsTooFewTurns(reason string) bool { return strings.HasSuffix(reason, neededToJudge) }
+import "strings"
 
 // These begin the retryable errors with which a node reports that the start of a rollout is still in progress.
 const (

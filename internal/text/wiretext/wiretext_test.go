@@ -30,7 +30,6 @@ func TestTextsAreAsReleased(t *testing.T) {
 		written    string
 		recognizes func(string) bool
 	}{
-		"too few":    {wiretext.TooFewTurns("new", 7, 100), wiretext.IsTooFewTurns},
 		"checks":     {wiretext.WaitingForChecks, wiretext.IsWaiting},
 		"hook":       {wiretext.WaitingForHook, wiretext.IsWaiting},
 		"answers":    {wiretext.WaitingForAnswers, wiretext.IsWaiting},

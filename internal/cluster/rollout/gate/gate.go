@@ -1,40 +1,26 @@
-// Package gate decides whether a new release is worse than the one it replaces; services should not import it. It
-// is pure: the caller collects an [Observation] and sends the HTTP requests.
+// Package gate parses the gates of a rollout, and judges crashes and the results of HTTP checks. It is pure: the caller collects
+// an [Observation] and sends the HTTP requests.
 //
 // A gate is a line of text:
 //
 //	answers       both releases handle sampled messages alike; a node checks it before the rollout starts
-//	errors        the error rate, overall and of each handler, may rise by one percentage point; errors=0.2%
-//	latency       1% of turns may take over twice the old release's p99; latency=4x
+//	errors        the error rate of each entry point may rise by one percentage point; errors=0.2%
+//	latency       each entry point may take twice as long; latency=4x
 //	resources     the new release neither leaks nor loops, which nodes measure; resources=512MiB
 //	crashes       the new release may crash once more than the old one; crashes=0
 //	https://...   an HTTP check or a Prometheus query
 //
-// This package compares the totals of two releases. Nodes use that comparison only if some node runs Segue 0.3.0
-// or earlier. Otherwise they apply the same limits to each shard before and after its move; see package
-// node/internal/core/paired.
-//
-// # Guarantees
-//
-// A rate fails only if the lower bound of its score interval (Wilson, "Probable inference, the law
-// of succession, and statistical inference", JASA 22, 1927), at three standard deviations, exceeds
-// the limit. No rate passes with fewer than [Enough] turns on either release.
-//
-// # Limitations
-//
-// A bad release may pass: one failure in a thousand turns is within the default limit of the errors gate.
+// Package node/internal/core/paired applies the limits of errors and latency to each shard before and after its move.
 package gate
 
 import (
 	"fmt"
-	"math"
 	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/text/scrub"
-	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // Enough is the minimum number of turns that a release must run before it can pass a gate.
@@ -47,10 +33,6 @@ const (
 	maxSlower   = 1024
 	moreCrashes = 1
 	spareHeap   = 32 << 20
-	deviations  = 3
-	// The number of failures needed to fail a gate with fewer than Enough turns. For fewer failures, the score
-	// interval understates the uncertainty.
-	minFailures = 5
 )
 
 // A Verdict is the result of evaluating a gate.
@@ -202,8 +184,7 @@ func Crashes() Gate { return Gate{text: "crashes", kind: crashesGate, crashes: m
 // String returns the text of the gate. Use [Display] to show it.
 func (g Gate) String() string { return g.text }
 
-// Check returns the URL of an HTTP gate, which the caller requests instead of calling [Gate.Judge]. It returns ""
-// for other gates.
+// Check returns the URL of an HTTP gate, which the caller requests. It returns "" for other gates.
 func (g Gate) Check() string { return g.check }
 
 // CountsTurns reports whether g is an errors or latency gate.
@@ -222,45 +203,10 @@ func (g Gate) SpareHeap() uint64 { return g.heap }
 // CountsCrashes reports whether g is a crashes gate.
 func (g Gate) CountsCrashes() bool { return g.kind == crashesGate }
 
-// Judge compares the turns of the new release with those of the former one in a single period, and explains the
-// verdict. Unlike [Gate.Evaluate], it does not require slowness to persist over several periods.
-func (g Gate) Judge(former, next Turns) (verdict Verdict, why string) {
-	return g.evaluate(&Observation{Old: former, New: next, History: former.Handlers}, []Turns{next}, 1)
-}
-
-// Evaluate returns the verdict of an errors, latency or crashes gate, and explains it.
-func (g Gate) Evaluate(o *Observation) (verdict Verdict, why string) {
-	return g.evaluate(o, o.windows, minSlowWindows)
-}
-
-func (g Gate) evaluate(o *Observation, windows []Turns, minSlow int) (verdict Verdict, why string) {
-	switch {
-	case g.kind == crashesGate:
-		verdict = failIf(o.NewCrashes-o.OldCrashes > g.crashes)
-		why = fmt.Sprintf("%d on the new release, %d on the old (limit: %d more)", o.NewCrashes, o.OldCrashes, g.crashes)
-	case g.kind == errorsGate:
-		verdict, why = g.errorRates(o)
-	case o.Idle():
-		why = tooFew(o.Old, o.New)
-	case g.kind == latencyGate && len(windows) > 0:
-		verdict, why = g.latency(o.Old, windows, minSlow)
-	default:
-		why = "no measurements"
-	}
-
-	return verdict, Display(g.text) + ": " + why
-}
-
-// tooFew returns why the turns allow no comparison, or "".
-func tooFew(former, next Turns) string {
-	switch {
-	case next.Count() < Enough:
-		return wiretext.TooFewTurns("new", float64(next.Count()), Enough)
-	case former.Count() < Enough:
-		return wiretext.TooFewTurns("old", float64(former.Count()), Enough)
-	}
-
-	return ""
+// JudgeCrashes returns the verdict of a crashes gate, and explains it.
+func (g Gate) JudgeCrashes(o *Observation) (verdict Verdict, why string) {
+	return failIf(o.NewCrashes-o.OldCrashes > g.crashes),
+		fmt.Sprintf("%s: %d on the new release, %d on the old (limit: %d more)", g.text, o.NewCrashes, o.OldCrashes, g.crashes)
 }
 
 func failIf(failed bool) Verdict {
@@ -269,17 +215,4 @@ func failIf(failed bool) Verdict {
 	}
 
 	return Pass
-}
-
-func share(n, all uint64) float64 { return float64(n) / float64(all) }
-
-func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 2, 64) + "%" }
-
-// atLeast returns the lower bound of the Wilson score interval for the proportion n/all.
-func atLeast(n, all uint64) float64 {
-	const z2 = deviations * deviations
-
-	p, a := share(n, all), float64(all)
-
-	return (p + z2/(2*a) - deviations*math.Sqrt(p*(1-p)/a+z2/(4*a*a))) / (1 + z2/a)
 }

@@ -2,15 +2,13 @@ package gate
 
 import "time"
 
-// maxWindows is the number of recent windows that the latency gate considers.
+// maxWindows is the number of recent windows that [Observation.Contention] considers.
 const maxWindows = 20
 
 // An Observation holds the measurements of both releases during a rollout. The zero value is empty.
 type Observation struct {
 	Old, New               Turns // totals; set by Advance
 	OldCrashes, NewCrashes int
-	// History has the handlers' runs on the old release since its nodes started. It is empty if unknown.
-	History map[string]Runs
 
 	// The recent turns of the new release, split into consecutive intervals. Advance ends a window once it has at
 	// least [Enough] turns.

@@ -8,8 +8,6 @@ import (
 // sealedPrefix starts the stored form of a URL gate that needs credentials:
 //
 //	sealed:CIPHERTEXT MASKED-URL
-//
-// Segue 0.1.0 treats this as an unknown gate, and so never sends the request without its credentials.
 const sealedPrefix = "sealed:"
 
 // Sealed returns the text of a gate, given its URL with the credentials redacted, and the encrypted credentials.

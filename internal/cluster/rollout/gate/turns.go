@@ -17,9 +17,12 @@ type Turns struct {
 	Waits []uint64
 	// FailedTimers counts the errors that the handlers of timers returned. Failed excludes them.
 	FailedTimers uint64
-	// Handlers has the runs of each handler, and of each node.Loader and node.OnActivate callback. It is empty if
-	// unknown.
-	Handlers map[string]Runs
+}
+
+// Runs are the outcomes of one handler, or of a kind's node.Loader or node.OnActivate callback.
+type Runs struct {
+	Succeeded, Failed uint64
+	Sample            string // a recent error
 }
 
 // Errors returns the number of failed turns, including those of timers.
@@ -36,7 +39,7 @@ func (t Turns) Quantile(q float64) time.Duration { return quantile(t.Took, q) }
 func (t Turns) Plus(o Turns) Turns {
 	return Turns{
 		Took: add(t.Took, o.Took), Failed: t.Failed + o.Failed, Waits: add(t.Waits, o.Waits),
-		FailedTimers: t.FailedTimers + o.FailedTimers, Handlers: addRuns(t.Handlers, o.Handlers),
+		FailedTimers: t.FailedTimers + o.FailedTimers,
 	}
 }
 
@@ -54,21 +57,8 @@ func (t Turns) Since(o Turns) Turns {
 func (t Turns) Minus(o Turns) Turns {
 	return Turns{
 		Took: subtract(t.Took, o.Took), Failed: t.Failed - min(t.Failed, o.Failed), Waits: subtract(t.Waits, o.Waits),
-		FailedTimers: t.FailedTimers - min(t.FailedTimers, o.FailedTimers), Handlers: subtractRuns(t.Handlers, o.Handlers),
+		FailedTimers: t.FailedTimers - min(t.FailedTimers, o.FailedTimers),
 	}
-}
-
-// above counts the turns that certainly took longer than limit.
-func (t Turns) above(limit time.Duration) uint64 {
-	n := uint64(0)
-
-	for i, c := range t.Took {
-		if i > 0 && time.Microsecond<<(i-1) >= limit {
-			n += c
-		}
-	}
-
-	return n
 }
 
 func total(buckets []uint64) uint64 {

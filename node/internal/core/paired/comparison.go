@@ -96,10 +96,6 @@ func (c *Comparison) Totals() (former, next float64) {
 	var old, now [classes]float64
 
 	for _, e := range c.sorted {
-		if e.name == allRoutes {
-			continue
-		}
-
 		old[e.class] += e.byKey.pooled.without(only(Missing))
 		now[e.class] += e.byKey.total.without(only(Missing))
 	}

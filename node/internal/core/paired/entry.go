@@ -9,7 +9,7 @@ type entry struct {
 	route string // see [Counter.ServedBy]
 
 	byKey    series // by shard, or by group of paths or keys
-	byClient series // the same runs by group of clients; empty for a handler, and lacks the runs of Segue 0.5.0
+	byClient series // the same runs by group of clients; empty for a handler
 
 	oldFaults, faults  Faults // on the old release since its nodes started, and on the new release
 	failure, rejection string
@@ -60,17 +60,10 @@ func (e *entry) seen() Counts { return Counts(nil).plus(e.byKey.total, 1).plus(e
 // added reports whether the old release has not run the entry point.
 func (e *entry) added() bool { return e.byKey.pooled.Runs() == 0 }
 
-// coarse reports whether a release runs Segue 0.5.0, which counts only the failures and rejections of a route, and not by client.
-func (e *entry) coarse() bool {
-	lacksClients := func(all, byClient Counts) bool { return all.Runs() > 0 && byClient.Runs() == 0 }
-
-	return e.class != Handler && (lacksClients(e.byKey.pooled, e.byClient.pooled) || lacksClients(e.byKey.total, e.byClient.total))
-}
-
 // unusual selects the forms of response that are no successes of this entry point: those that the old release never has, and
 // those that have turned from the exception into the rule. For a defect, it suffices that it was the exception.
 func (e *entry) unusual() (forms selection) {
-	if e.coarse() || e.byKey.pooled.without(failures|rejections) == 0 {
+	if e.byKey.pooled.without(failures|rejections) == 0 {
 		return 0
 	}
 
@@ -86,10 +79,4 @@ func (e *entry) unusual() (forms selection) {
 }
 
 // unsuccessful selects the outcomes that are no successes.
-func (e *entry) unsuccessful() selection {
-	if e.coarse() {
-		return failures | only(Rejected)
-	}
-
-	return failures | rejections | e.unusual()
-}
+func (e *entry) unsuccessful() selection { return failures | rejections | e.unusual() }

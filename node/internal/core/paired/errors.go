@@ -72,10 +72,6 @@ func (e *entry) searchRejections(m measure, env surroundings) test {
 		return test{}
 	case e.class == Handler:
 		return e.search(&e.byKey, []measure{m}, env)
-	case e.coarse():
-		m.limit = max(m.limit, coarseDrift)
-
-		return e.search(&e.byKey, []measure{m}, env)
 	}
 
 	return e.search(&e.byClient, []measure{m}, env)

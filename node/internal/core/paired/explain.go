@@ -13,8 +13,6 @@ const (
 	drift = 0.25
 	// A larger fall must then hold over this many samples.
 	driftSamples = 45
-	// Without counts by client, it may fall by this much.
-	coarseDrift = 0.5
 
 	minGroups  = 4       // fewer groups of clients prove nothing, unless the entry point has no others
 	mostGroups = 2.0 / 3 // the share of the groups from which a regression is general

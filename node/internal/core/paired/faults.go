@@ -12,14 +12,17 @@ const nearlyHung = 3 * time.Second
 
 // Faults counts the outcomes of a handler that need no statistical test. It is part of the wire format.
 type Faults struct {
-	Known  bool   `msgpack:"k,omitempty"` // false from Segue 0.4.0, which counts faults only as failures
+	// Known is set in every response, and not read.
+	//
+	// Kept for 0.7.0: without it, that release excuses the panics and hangs of any entry point that has ever failed.
+	Known bool `msgpack:"k,omitempty"`
+
 	Panics uint64 `msgpack:"p,omitempty"`
 	Hangs  uint64 `msgpack:"h,omitempty"`
 	Panic  string `msgpack:"t,omitempty"` // the text of the latest panic
 }
 
 func (f Faults) plus(o Faults) Faults {
-	f.Known = f.Known || o.Known
 	f.Panics += o.Panics
 	f.Hangs += o.Hangs
 
@@ -47,13 +50,12 @@ func (c *Counter) Panic(text string) {
 func (c *Counter) Hang() { c.hangs.Add(1) }
 
 func (c *Counter) faults() Faults {
-	return Faults{Known: true, Panics: c.panics.Load(), Hangs: c.hangs.Load(), Panic: *allocated(&c.panicText)}
+	return Faults{Panics: c.panics.Load(), Hangs: c.hangs.Load(), Panic: *allocated(&c.panicText)}
 }
 
 // newFault looks for panics and hung turns that an entry point has only on the new release.
 func (c *Comparison) newFault(e *entry) Finding {
 	switch {
-	case e.byKey.occurred.has(Failed) && !e.oldFaults.Known: // any of those failures may have been a fault
 	case e.faults.Panics > 0 && !c.mayHavePanicked(e):
 		f := Finding{Status: Proven, Cause: Panics, Why: fmt.Sprintf("%s had %s on the new release, and none on the old: %q",
 			Display(e.name), phrase.Plural(e.faults.Panics, "panic", "panics"), e.faults.Panic)}

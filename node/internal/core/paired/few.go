@@ -43,7 +43,7 @@ func (e *entry) judgeFew(m measure, env surroundings) test {
 
 // callers returns the series that best tells the callers of the entry point apart.
 func (e *entry) callers() *series {
-	if e.class == Handler || e.coarse() {
+	if e.class == Handler {
 		return &e.byKey
 	}
 
@@ -102,7 +102,7 @@ func (e *entry) mostlyBad(m measure, known *users) bool {
 // failedBefore reports whether most runs were bad on the old release too, before or during the rollout.
 func (e *entry) failedBefore(m measure) bool {
 	h := &e.byKey
-	if e.class == Handler || e.coarse() {
+	if e.class == Handler {
 		return max(h.pooled.share(m.former), h.next.sum().expected.share(m.former), h.control.disturbance(m.former).rejected) > majority
 	}
 

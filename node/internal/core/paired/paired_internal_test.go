@@ -212,7 +212,7 @@ func TestCountsSurvivePacking(t *testing.T) {
 	packed := c.Read().Shards.Pack()
 
 	got, err := Unpack(packed)
-	if diff := cmp.Diff(Shards{nil, {2, 0, 1, 1, 1}}.Refine(), got, cmpopts.EquateEmpty()); err != nil || diff != "" {
+	if diff := cmp.Diff(Shards{nil, {runs: 2, Rejected: 1, slower: 1, slower + 1: 1}}, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 

@@ -14,8 +14,8 @@ func on(first int, c Counts) Runs {
 func TestFaults(t *testing.T) {
 	t.Parallel()
 
-	none := Faults{Known: true}
-	panics, hangs := Faults{Known: true, Panics: 1}, Faults{Known: true, Hangs: 1}
+	none := Faults{}
+	panics, hangs := Faults{Panics: 1}, Faults{Hangs: 1}
 	usual := hundred(1, 0, time.Millisecond)
 
 	for name, tt := range map[string]struct {
@@ -23,14 +23,12 @@ func TestFaults(t *testing.T) {
 		old, elsewhere, next Faults
 		want                 Status
 	}{
-		"a new panic":                   {usual, none, panics, panics, Proven},
-		"a known panic":                 {usual, panics, none, panics, None},
-		"failures of an older Segue":    {usual, Faults{}, none, panics, None},
-		"no failures of an older Segue": {hundred(0, 0, 0), Faults{}, none, panics, Proven},
-		"a new hang":                    {usual, panics, none, hangs, Proven},
-		"a known hang":                  {usual, hangs, none, hangs, None},
-		"a dependency hangs":            {usual, none, hangs, hangs, None},
-		"the handler was always slow":   {hundred(0, 0, 4*time.Second), none, none, hangs, None},
+		"a new panic":                 {usual, none, panics, panics, Proven},
+		"a known panic":               {usual, panics, none, panics, None},
+		"a new hang":                  {usual, panics, none, hangs, Proven},
+		"a known hang":                {usual, hangs, none, hangs, None},
+		"a dependency hangs":          {usual, none, hangs, hangs, None},
+		"the handler was always slow": {hundred(0, 0, 4*time.Second), none, none, hangs, None},
 	} {
 		var leader, successor Comparison
 
@@ -44,7 +42,9 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// These routes have no counts by client, like those of Segue 0.5.0.
+// byClients returns the same runs on four groups of paths and of clients.
+func byClients(c Counts) Runs { return Runs{Shards: on(0, c).Shards, Clients: on(0, c).Shards} }
+
 func TestRoutes(t *testing.T) {
 	t.Parallel()
 
@@ -58,7 +58,7 @@ func TestRoutes(t *testing.T) {
 	}{
 		"more failures":           {usual, usual, hundred(5, 0, ms), Proven},
 		"failing clients move":    {hundred(10, 0, ms), usual, hundred(20, 0, ms), None},
-		"some bad requests":       {usual, usual, hundred(0, 30, ms), None},
+		"some bad requests":       {usual, usual, hundred(0, 30, ms), Proven},
 		"all requests are denied": {usual, usual, hundred(0, 100, ms), Proven},
 		"another round trip":      {usual, usual, hundred(0, 0, 5*ms), None},
 		"much slower":             {usual, usual, hundred(0, 0, 50*ms), Proven},
@@ -68,10 +68,10 @@ func TestRoutes(t *testing.T) {
 	} {
 		var c Comparison
 
-		c.Seed(Reading{route: on(0, tt.before)})
+		c.Seed(Reading{route: byClients(tt.before)})
 
 		for range 30 {
-			c.Advance(Reading{route: on(0, tt.control)}, Reading{route: on(0, tt.next)}, Stage{})
+			c.Advance(Reading{route: byClients(tt.control)}, Reading{route: byClients(tt.next)}, Stage{})
 		}
 
 		failures, _ := worstOf(c.Errors(0.01, nil))
@@ -120,7 +120,7 @@ func TestFixes(t *testing.T) {
 func TestPanicsOfAnEntryPointThatTheOldReleaseDidNotCount(t *testing.T) {
 	t.Parallel()
 
-	served, panics := Shards{{50}}, Faults{Known: true, Panics: 1}
+	served, panics := Shards{{50}}, Faults{Panics: 1}
 
 	for name, tt := range map[string]struct {
 		old  Runs

@@ -16,7 +16,7 @@ type Summary struct {
 	Name string   `msgpack:"p"`
 	Old  Requests `msgpack:"o"` // the baseline
 	New  Requests `msgpack:"n"`
-	// Control holds the runs on the old release since the rollout began. Segue 0.5.0 does not send it.
+	// Control holds the runs on the old release since the rollout began. The sum of a route has none.
 	Control *Requests `msgpack:"c,omitempty"`
 }
 

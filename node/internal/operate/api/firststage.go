@@ -96,7 +96,7 @@ func (b *Backend) shardWithTraffic(ctx context.Context, req rollout.Request) []s
 		}
 	}
 
-	traffic, _ := b.Gates.Traffic(ctx) // a partial result will do: an unresponsive member must not block the rollout
+	traffic := b.Gates.Traffic(ctx) // a partial result will do: an unresponsive member must not block the rollout
 	if shard, ok := traffic.Supplement(first, later); ok {
 		return []segue.ShardID{shard}
 	}

@@ -64,7 +64,7 @@ func Compare(local, other *Outcome) []Diff {
 
 	var d diffs
 
-	if local.Status != other.Status && other.Status != 0 {
+	if local.Status != other.Status {
 		d.add(Diff{
 			Field:  fieldError + ".status",
 			Values: func() (a, b string) { return strconv.Itoa(local.Status), strconv.Itoa(other.Status) },

@@ -29,7 +29,7 @@ type Outcome struct {
 	// [Timeout].
 	Error  string   `msgpack:"e,omitempty"`
 	Detail string   `msgpack:"d,omitempty"` // the error's text, which is not compared
-	Status int      `msgpack:"h,omitempty"` // the HTTP status of a declared error; Segue 0.3.0 does not send it
+	Status int      `msgpack:"h,omitempty"` // the HTTP status of a declared error
 	Reply  Value    `msgpack:"r"`
 	State  Value    `msgpack:"s"` // the resulting state; set only for a write
 	Ended  bool     `msgpack:"n,omitempty"`

@@ -15,7 +15,7 @@ type packedEnds struct {
 	Early  uint64 `msgpack:"e,omitempty"` // see [paired.Endings]; since its trial began
 }
 
-// endsReading holds the unpacked ends of a node. It has no runs for Segue 0.6.0 or earlier.
+// endsReading holds the unpacked ends of a node.
 type endsReading struct {
 	runs  paired.Reading
 	early map[string]uint64

@@ -23,7 +23,7 @@ func TestEndsNeedTheReportOfEveryOwner(t *testing.T) {
 	for name, tt := range map[string]struct {
 		second report
 		want   int
-	}{"all report": {none, 1}, "one is silent or runs Segue 0.6.0": {report{}, 0}} {
+	}{"all report": {none, 1}, "one is silent": {report{}, 0}} {
 		var s endsSampler
 
 		moved, ended := make([]bool, shards), make(paired.Shards, shards/2)

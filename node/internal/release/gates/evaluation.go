@@ -122,7 +122,7 @@ func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rol
 	case g.CountsCrashes():
 		f.final = true
 
-		f.verdict, f.why = g.Evaluate(o)
+		f.verdict, f.why = g.JudgeCrashes(o)
 		if f.verdict == gate.Pass && silent != "" {
 			f.verdict, f.why = gate.NoData, name+": node "+silent+" is not responding"
 		}
@@ -133,8 +133,7 @@ func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rol
 			e.deferToLaterStage(&f)
 		}
 	case g.CountsTurns():
-		f.verdict, f.why = g.Evaluate(o)
-		f.idle = o.Idle()
+		f.why, f.idle = name+": no node of the old release has reported its runs", o.Idle()
 	case g.CountsResources():
 		f = e.judgeUsage(g)
 	case g.Check() == "":

@@ -60,10 +60,8 @@ func (ev *Evaluator) Run(ctx context.Context) error {
 	w := watcher{ev: ev, events: ev.Cluster.Follow(0, false, nil), crashes: newCrashLog()}
 
 	for w.wait(ctx) {
-		for _, routes := range []*routestats.Stats{ev.Routes, ev.Routes.Coarse()} {
-			for _, c := range routes.Counters() {
-				c.Age(interval)
-			}
+		for _, c := range ev.Routes.Counters() {
+			c.Age(interval)
 		}
 
 		ev.Meter.Tick()
@@ -123,8 +121,7 @@ const OpGates = peer.Op[VerdictRequest, VerdictResponse](peer.MethodGates)
 // ServeVerdict returns the latest verdict and totals.
 func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictResponse, error) {
 	r := verdictResponse(ev.latest())
-	r.Declines = ev.declines.Load()
-	r.Resources, r.Seniority = true, true
+	r.Declines, r.Seniority = ev.declines.Load(), true
 
 	return r, nil
 }
@@ -136,10 +133,15 @@ const OpTurns = peer.Op[TurnsRequest, TurnsResponse](peer.MethodTurns)
 func (ev *Evaluator) ServeTurns(_ context.Context, q *TurnsRequest) (*TurnsResponse, error) {
 	turns := ev.Turns()
 	waits, memory := readRuntime()
-	turns.Waits, turns.Handlers = waits, ev.Runs()
+	turns.Waits = waits
 
 	r := turnsResponse(turns, memory)
 	r.Usage, r.Start = ev.Meter.Read(q.Collect), ev.Cluster.Start()
+	r.Handlers = map[string]handlerRuns{}
+
+	for name, runs := range ev.Runs() {
+		r.Handlers[name] = handlerRuns(runs)
+	}
 
 	return &r, nil
 }

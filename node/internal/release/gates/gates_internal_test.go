@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/core/paired"
 )
 
 // A rollout may be paused for days. Its HTTP checks are sent only while their results can affect it.
@@ -48,12 +50,18 @@ func TestGateFailsAfterConsecutiveFailures(t *testing.T) {
 
 	ro := &ownership.Rollout{Gates: []string{"errors"}}
 	e := newEvaluation(ro, nil)
-	o := &gate.Observation{Old: gate.Turns{Took: []uint64{1000}}, New: gate.Turns{Took: []uint64{20}, Failed: 10}}
+	e.pairing = newPairing(1, nil)
+	e.pairing.seed(reading{runs: paired.Reading{"a.b": {Shards: slices.Repeat(paired.Shards{{1000}}, 8)}}})
+
+	failing := paired.Reading{"a.b": {Shards: slices.Repeat(paired.Shards{{25, 25}}, 8)}}
+	e.pairing.comparison.Advance(nil, failing, paired.Stage{Alone: true})
+
+	o := &gate.Observation{}
 
 	for n := 1; n <= strikes; n++ {
 		want, says := gate.NoData, fmt.Sprintf("failure %d of %d", n, strikes)
 		if n == strikes {
-			want, says = gate.Fail, "50.00% of 20 turns failed"
+			want, says = gate.Fail, "a.b failed in 200 of 200 runs"
 		}
 
 		if got := e.evaluate(t.Context(), ro, o, ""); got.Verdict != want || !strings.Contains(got.Why, says) || got.Idle {
@@ -124,7 +132,7 @@ func TestGateMessages(t *testing.T) {
 	wiretest.Message(t, "turns", &turns)
 	wiretest.Message(t, "verdict", &VerdictResponse{
 		Revision: 2, Verdict: gate.Pass, Why: "why", Each: []gateResult{{"errors", gate.Pass, "why"}}, Idle: true, Declines: true,
-		Totals: &totals{ElapsedMS: 5, Step: "5%", Old: turns, New: turns},
+		Totals: totals{ElapsedMS: 5, Step: "5%", Old: turns, New: turns},
 	})
 }
 
@@ -229,10 +237,9 @@ func TestRestartedOldNodeDoesNotAnswerForItsFormerRun(t *testing.T) {
 		start   uint64
 		kept    bool
 	}{
-		"an old node":                {"old", 7, true},
-		"a restarted old node":       {"old", 8, false},
-		"an old node of Segue 0.6.0": {"old", 0, true},
-		"a restarted new node":       {"new", 8, true},
+		"an old node":          {"old", 7, true},
+		"a restarted old node": {"old", 8, false},
+		"a restarted new node": {"new", 8, true},
 	} {
 		readings := []*TurnsResponse{{Start: tt.start}}
 		dropLaterRuns("old", []member{{Release: tt.release, Start: 7}}, readings)

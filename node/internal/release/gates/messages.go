@@ -20,12 +20,15 @@ type TurnsResponse struct {
 	Waits  []uint64 `msgpack:"w,omitempty"`
 	Memory uint64   `msgpack:"m,omitempty"` // bytes in use now, per node; 0 if unknown
 
-	// Segue 0.2.0 sends neither FailedTimers nor Handlers.
-	FailedTimers uint64                 `msgpack:"e,omitempty"`
-	Handlers     map[string]handlerRuns `msgpack:"h,omitempty"`
+	FailedTimers uint64 `msgpack:"e,omitempty"`
 
-	Usage *resources.Reading `msgpack:"u,omitempty"` // of a node; nil up to Segue 0.4.0
-	Start uint64             `msgpack:"r,omitempty"` // see [cluster.Cluster.Start]; 0 up to Segue 0.6.0
+	// Handlers has the runs of each handler on a node.
+	//
+	// Kept for 0.7.0: that release compares them while it has no baseline.
+	Handlers map[string]handlerRuns `msgpack:"h,omitempty"`
+
+	Usage *resources.Reading `msgpack:"u,omitempty"` // of a node
+	Start uint64             `msgpack:"r,omitempty"` // of a node; see [cluster.Cluster.Start]
 }
 
 type handlerRuns struct {
@@ -35,27 +38,11 @@ type handlerRuns struct {
 }
 
 func turnsResponse(t gate.Turns, memory uint64) TurnsResponse {
-	r := TurnsResponse{
-		Took: t.Took, Failed: t.Failed, Waits: t.Waits, Memory: memory,
-		FailedTimers: t.FailedTimers, Handlers: make(map[string]handlerRuns, len(t.Handlers)),
-	}
-	for name, runs := range t.Handlers {
-		r.Handlers[name] = handlerRuns(runs)
-	}
-
-	return r
+	return TurnsResponse{Took: t.Took, Failed: t.Failed, Waits: t.Waits, Memory: memory, FailedTimers: t.FailedTimers}
 }
 
 func (r *TurnsResponse) turns() gate.Turns {
-	t := gate.Turns{
-		Took: r.Took, Failed: r.Failed, Waits: r.Waits,
-		FailedTimers: r.FailedTimers, Handlers: make(map[string]gate.Runs, len(r.Handlers)),
-	}
-	for name, runs := range r.Handlers {
-		t.Handlers[name] = gate.Runs(runs)
-	}
-
-	return t
+	return gate.Turns{Took: r.Took, Failed: r.Failed, Waits: r.Waits, FailedTimers: r.FailedTimers}
 }
 
 // totals are the measurements of a rollout so far. Their slices and maps are never modified.
@@ -82,10 +69,12 @@ type VerdictResponse struct {
 	Fixes    bool           `msgpack:"f,omitempty"`
 	Holds    bool           `msgpack:"h,omitempty"`
 	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials for a gate's URL, so another node must evaluate
-	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
+	Totals   totals         `msgpack:"t"`
 
-	Resources bool `msgpack:"u,omitempty"` // the node knows the resources gate
-	Seniority bool `msgpack:"s,omitempty"` // the node follows the order of [candidates]; up to Segue 0.5.0, the leader comes first
+	// Seniority is always set: the node follows the order of [candidates].
+	//
+	// Kept for 0.7.0: without it, that release passes the node over as an evaluator.
+	Seniority bool `msgpack:"s,omitempty"`
 }
 
 type gateResult struct {
@@ -96,7 +85,7 @@ type gateResult struct {
 
 func verdictResponse(j rollout.Judgement, sum totals) *VerdictResponse {
 	r := &VerdictResponse{
-		Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Fixes: j.Fixes, Holds: j.Holds, Totals: &sum,
+		Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Fixes: j.Fixes, Holds: j.Holds, Totals: sum,
 	}
 	for _, o := range j.Each {
 		r.Each = append(r.Each, gateResult{Gate: codec.Clip(o.Gate), Verdict: o.Verdict, Why: codec.Clip(o.Why)})

@@ -24,7 +24,6 @@ type overview struct {
 	Unjudged []string          `msgpack:"j,omitempty"`
 	Usage    resources.Summary `msgpack:"u"`
 
-	// Segue 0.5.0 sends none of these.
 	Entries  []judgedEntry `msgpack:"e,omitempty"` // in the order of entryStatuses
 	Coverage string        `msgpack:"c,omitempty"`
 	Judged   int           `msgpack:"n,omitempty"`
@@ -105,7 +104,7 @@ func (e *evaluation) judgeEntry(s *paired.Summary) judgedEntry {
 	return j
 }
 
-// Judged reports whether the gates of a rollout have judged an entry point. Beside an older Segue, only a pass shows that.
+// Judged reports whether the gates of a rollout have judged an entry point. Without a comparison of entry points, a pass counts as that.
 func (ev *Evaluator) Judged(revision segue.Revision) (judged bool) {
 	ev.read(revision, func(r *record) {
 		judged = r.judgement.Verdict == gate.Pass
@@ -138,7 +137,7 @@ func (ev *Evaluator) Measurements(revision segue.Revision) *admin.Measurements {
 
 	ev.read(revision, func(r *record) { o = r.series.last.totals.Overview })
 
-	if o == nil || (len(o.Entries)+len(o.Routes)+len(o.Unjudged) == 0 && o.Usage.New.Nodes == 0) {
+	if o == nil || (len(o.Entries) == 0 && o.Usage.New.Nodes == 0) {
 		return nil
 	}
 

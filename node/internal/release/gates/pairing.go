@@ -2,7 +2,6 @@ package gates
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -22,16 +21,14 @@ type pairing struct {
 	revision segue.Revision
 	ask      runsSource
 
-	last        map[segue.Incarnation]paired.Reading
-	seeded      bool // a baseline has arrived, from an old node or from another evaluating node
-	unsupported bool // a member runs Segue 0.3.0 or earlier, which does not count runs by shard
-	coarse      bool // a member runs Segue 0.5.0, so all are asked to count as it does
-	stage       paired.Stage
-	delayed     bool // calls have waited for their shards since the last sample
-	waivers     paired.Waivers
-	declared    map[string][]Declaration // by release
-	added       []string                 // the handlers that only the new release has
-	endings     endsSampler
+	last     map[segue.Incarnation]paired.Reading
+	seeded   bool // a baseline has arrived, from an old node or from another evaluating node
+	stage    paired.Stage
+	delayed  bool // calls have waited for their shards since the last sample
+	waivers  paired.Waivers
+	declared map[string][]Declaration // by release
+	added    []string                 // the handlers that only the new release has
+	endings  endsSampler
 
 	mu         sync.Mutex // held by [Evaluator.Run] to change the comparison, and by other goroutines to read it
 	comparison paired.Comparison
@@ -42,31 +39,18 @@ func newPairing(revision segue.Revision, ask runsSource) *pairing {
 	return &pairing{revision: revision, ask: ask, last: map[segue.Incarnation]paired.Reading{}, declared: map[string][]Declaration{}}
 }
 
-// usable reports whether the comparison has data of both releases. Otherwise the gates compare the releases'
-// totals over all shards.
-func (p *pairing) usable() bool { return p != nil && p.seeded && !p.unsupported }
+// usable reports whether the comparison has data of both releases.
+func (p *pairing) usable() bool { return p != nil && p.seeded }
 
 // A report holds the readings of one member. Both are empty if it did not respond.
 type report struct{ history, total reading }
 
 // sample adds what the members have run since their last readings.
 func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []member, inPhase time.Duration) {
-	if p.unsupported {
-		return
-	}
-
 	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return m.Release != ro.From && m.Release != ro.To })
-	reports, err := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (report, error) {
+	reports, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (report, error) {
 		return p.fetch(ctx, m.Node, m.Release == ro.From && p.last[m.Inc] == nil)
 	})
-	p.unsupported = errors.Is(err, segue.ErrUnsupported)
-
-	if !p.coarse && slices.ContainsFunc(reports, func(r report) bool { return r.total.coarse }) {
-		p.coarsen()
-		p.sample(ctx, ro, members, inPhase)
-
-		return
-	}
 
 	increase := map[string]paired.Reading{ro.From: {}, ro.To: {}}
 	history := reading{runs: paired.Reading{}}
@@ -110,29 +94,13 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 	p.comparison.Advance(increase[ro.From], increase[ro.To], p.stage)
 }
 
-// coarsen starts over with the counts of Segue 0.5.0.
-func (p *pairing) coarsen() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	p.coarse, p.seeded = true, false
-	p.comparison = paired.Comparison{}
-
-	clear(p.last)
-}
-
 func (p *pairing) fetch(ctx context.Context, node segue.NodeID, withHistory bool) (r report, err error) {
 	if withHistory {
-		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently, Routes: true, Detailed: !p.coarse})
+		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently, Routes: true})
 	}
 
 	if err == nil {
-		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart, Routes: true, Detailed: !p.coarse})
-	}
-
-	if p.coarse {
-		r.history.runs.SumRoutes()
-		r.total.runs.SumRoutes()
+		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart, Routes: true})
 	}
 
 	return r, err
@@ -150,10 +118,10 @@ func (p *pairing) seed(history reading) {
 // copyBaseline fetches the baseline from the evaluating node, so that this one can take over after the old
 // nodes have left. It reports false if the request should be repeated.
 func (p *pairing) copyBaseline(ctx context.Context, from segue.NodeID) bool {
-	history, err := p.ask.read(ctx, from, RunsRequest{Span: baselineOfRollout, Revision: p.revision, Routes: true, Detailed: true})
+	history, _ := p.ask.read(ctx, from, RunsRequest{Span: baselineOfRollout, Revision: p.revision, Routes: true})
 	p.seed(history)
 
-	return len(history.runs) > 0 || errors.Is(err, segue.ErrUnsupported)
+	return len(history.runs) > 0
 }
 
 // baseline returns the baseline of a rollout, which is empty if p has none. Any goroutine may call it.

@@ -19,7 +19,7 @@ func TestRunsMessages(t *testing.T) {
 
 	wiretest.Message(t, "runs_request", &RunsRequest{Span: baselineOfRollout, Revision: 2, After: "a.b"})
 	wiretest.Message(t, "runs", &RunsResponse{More: true, Handlers: []packedRuns{
-		{Name: "a.c", Shards: paired.Shards{nil, {300, 1, 2, 3}}.Pack(), Failure: "f", Rejection: "r"},
+		{Name: "a.c", Shards: paired.Shards{nil, {300, 1, 2, 3}}.Pack(), Failure: "f", Rejection: "r", Faults: paired.Faults{Known: true}},
 	}})
 }
 
@@ -46,7 +46,7 @@ func TestRunsArePaged(t *testing.T) {
 	}
 }
 
-func TestTotalsAreComparedBesideAnOlderSegue(t *testing.T) {
+func TestNothingIsJudgedWithoutABaseline(t *testing.T) {
 	t.Parallel()
 
 	ro := &ownership.Rollout{From: "old", To: "new", Gates: []string{"errors"}}
@@ -55,21 +55,42 @@ func TestTotalsAreComparedBesideAnOlderSegue(t *testing.T) {
 		{Node: segue.NodeID{2}, Inc: 2, Release: ro.To},
 	}
 
-	for _, older := range members {
-		e := newEvaluation(ro, nil)
-		e.pairing = newPairing(1, func(_ context.Context, node segue.NodeID, _ *RunsRequest) (*RunsResponse, error) {
-			if node == older.Node {
-				return nil, segue.ErrUnsupported
-			}
-
-			return &RunsResponse{Handlers: []packedRuns{{Name: "a.b"}}}, nil
-		})
-		e.pairing.sample(t.Context(), ro, members, 0)
-
-		o := &gate.Observation{Old: gate.Turns{Took: []uint64{1000}}, New: gate.Turns{Took: []uint64{200}, Failed: 100}}
-		if got := e.evaluate(t.Context(), ro, o, ""); !strings.Contains(got.Why, "50.00% of 200 turns failed") {
-			t.Errorf("with an older Segue in the %s release: %+v", older.Release, got)
+	e := newEvaluation(ro, nil)
+	e.pairing = newPairing(1, func(_ context.Context, node segue.NodeID, _ *RunsRequest) (*RunsResponse, error) {
+		if node == members[0].Node {
+			return nil, segue.ErrRetry
 		}
+
+		return &RunsResponse{Handlers: []packedRuns{{Name: "a.b"}}}, nil
+	})
+	e.pairing.sample(t.Context(), ro, members, 0)
+
+	for former, idle := range map[uint64]bool{0: true, 1000: false} {
+		o := &gate.Observation{Old: gate.Turns{Took: []uint64{former}}, New: gate.Turns{Took: []uint64{200}}}
+		if got := e.evaluate(t.Context(), ro, o, ""); got.Verdict != gate.NoData || got.Idle != idle || !strings.Contains(got.Why, "no node") {
+			t.Errorf("with %d turns on the old release: %+v", former, got)
+		}
+	}
+}
+
+// Segue 0.7.0 takes a peer without these markers for an older one, and judges it by fewer rules.
+func TestMarkersAreSent(t *testing.T) {
+	t.Parallel()
+
+	counters := func() map[string]*paired.Counter { return map[string]*paired.Counter{"a.b": paired.NewCounter()} }
+	ev := &Evaluator{Counters: counters, Routes: &routestats.Stats{}}
+
+	_, err := runsSource(func(ctx context.Context, _ segue.NodeID, q *RunsRequest) (*RunsResponse, error) {
+		r, err := ev.ServeRuns(ctx, q)
+		if err != nil || !q.Detailed || !r.Handlers[0].Faults.Known {
+			t.Errorf("%+v got %+v, %v", q, r, err)
+		}
+
+		return r, err
+	}).read(t.Context(), segue.NodeID{}, RunsRequest{Span: sinceStart, Routes: true})
+
+	if r, _ := ev.ServeVerdict(t.Context(), &VerdictRequest{}); err != nil || !r.Seniority {
+		t.Errorf("got %+v, %v", r, err)
 	}
 }
 

@@ -3,7 +3,6 @@ package gates
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,13 +30,17 @@ const (
 	baselineOfRollout // the old release's runs, as collected by the node that evaluates the gates
 )
 
-// RunsRequest asks a node for the runs of its handlers by shard. Segue 0.3.0 does not support it.
+// RunsRequest asks a node for the runs of its handlers by shard.
 type RunsRequest struct {
 	Span     span           `msgpack:"s"`
 	Revision segue.Revision `msgpack:"r"`           // for baselineOfRollout
 	After    string         `msgpack:"a"`           // the last handler of the previous page
-	Routes   bool           `msgpack:"h,omitempty"` // include HTTP routes, which Segue 0.4.0 would take for handlers
-	Detailed bool           `msgpack:"d,omitempty"` // include the classes, outcomes and clients that Segue 0.5.0 does not know
+	Routes   bool           `msgpack:"h,omitempty"` // include routes and all other entry points
+
+	// Detailed equals Routes, and is not read.
+	//
+	// Kept for 0.7.0: without it, that release omits entry points and counts, and only the number of runs keeps its position.
+	Detailed bool `msgpack:"d,omitempty"`
 }
 
 // RunsResponse is a page of a [paired.Reading], sorted by name.
@@ -48,19 +51,19 @@ type RunsResponse struct {
 	Files    routestats.Files `msgpack:"f,omitempty"` // with a history or a baseline
 	Declared []Declaration    `msgpack:"d,omitempty"` // with the runs since the start
 
-	Ends map[string]packedEnds `msgpack:"e,omitempty"` // by kind, on the last page of those runs; Segue 0.6.0 sends none
+	Ends map[string]packedEnds `msgpack:"e,omitempty"` // by kind, on the last page of those runs
 }
 
 type packedRuns struct {
-	Name      string         `msgpack:"n"`
-	Shards    []byte         `msgpack:"s"`
-	Failure   string         `msgpack:"f,omitempty"`
-	Rejection string         `msgpack:"r,omitempty"`
-	Faults    *paired.Faults `msgpack:"x,omitempty"` // nil from Segue 0.4.0
-	Clients   []byte         `msgpack:"c,omitempty"`
-	Lasting   bool           `msgpack:"l,omitempty"`
-	Route     string         `msgpack:"p,omitempty"`
-	Calls     bool           `msgpack:"w,omitempty"`
+	Name      string        `msgpack:"n"`
+	Shards    []byte        `msgpack:"s"`
+	Failure   string        `msgpack:"f,omitempty"`
+	Rejection string        `msgpack:"r,omitempty"`
+	Faults    paired.Faults `msgpack:"x"`
+	Clients   []byte        `msgpack:"c,omitempty"`
+	Lasting   bool          `msgpack:"l,omitempty"`
+	Route     string        `msgpack:"p,omitempty"`
+	Calls     bool          `msgpack:"w,omitempty"`
 }
 
 // OpRuns is answered by [Evaluator.ServeRuns].
@@ -72,14 +75,14 @@ func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse
 
 	switch q.Span {
 	case sinceStart:
-		r = page(ev.counters(q.Detailed), q, (*paired.Counter).Read)
+		r = page(ev.counters(q.Routes), q, (*paired.Counter).Read)
 		r.Declared = ev.Declared
 
 		if !r.More {
 			r.Ends = ev.packEnds()
 		}
 	case recently:
-		r = page(ev.counters(q.Detailed), q, (*paired.Counter).Recent)
+		r = page(ev.counters(q.Routes), q, (*paired.Counter).Recent)
 		r.Files = ev.Routes.Files()
 	case baselineOfRollout:
 		baseline := ev.pairing.Load().baseline(q.Revision)
@@ -92,30 +95,21 @@ func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse
 	return r, nil
 }
 
-// counters returns the counters of all entry points.
-func (ev *Evaluator) counters(detailed bool) map[string]*paired.Counter {
-	routes := ev.Routes
-	if !detailed {
-		routes = routes.Coarse()
+// counters returns the counters of the handlers, and optionally those of all other entry points.
+func (ev *Evaluator) counters(routes bool) map[string]*paired.Counter {
+	all := ev.Counters()
+	if routes {
+		maps.Copy(all, ev.Routes.Counters())
 	}
 
-	all := ev.Counters()
-	maps.Copy(all, routes.Counters())
-
 	return all
-}
-
-func (q *RunsRequest) includes(name string) bool {
-	class, _ := paired.ParseName(name)
-
-	return q.Detailed || class == paired.Handler || (class == paired.Route && q.Routes)
 }
 
 func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs) *RunsResponse {
 	r, size := &RunsResponse{}, 0
 
 	for _, name := range slices.Sorted(maps.Keys(handlers)) {
-		if name <= q.After || !q.includes(name) {
+		if name <= q.After {
 			continue
 		}
 
@@ -125,7 +119,7 @@ func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs
 			break
 		}
 
-		packed := pack(name, read(handlers[name]), q.Detailed)
+		packed := pack(name, read(handlers[name]))
 		r.Handlers = append(r.Handlers, packed)
 		size += len(name) + len(packed.Route) + len(packed.Shards) + len(packed.Clients)
 		size += len(packed.Failure) + len(packed.Rejection) + len(packed.Faults.Panic)
@@ -134,28 +128,22 @@ func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs
 	return r
 }
 
-func pack(name string, r paired.Runs, detailed bool) packedRuns {
-	if !detailed {
-		r.Shards, r.Clients = r.Shards.Coarsen(), nil
-	}
+func pack(name string, r paired.Runs) packedRuns {
+	r.Faults.Known = true
 
 	return packedRuns{
 		Name: name, Shards: r.Shards.Pack(), Clients: r.Clients.Pack(),
-		Failure: r.Failure, Rejection: r.Rejection, Faults: &r.Faults, Lasting: r.Lasting, Route: r.Route, Calls: r.Calls,
+		Failure: r.Failure, Rejection: r.Rejection, Faults: r.Faults, Lasting: r.Lasting, Route: r.Route, Calls: r.Calls,
 	}
 }
 
-func (p *packedRuns) unpack(detailed bool) (paired.Runs, error) {
+func (p *packedRuns) unpack() (paired.Runs, error) {
 	shards, badShards := paired.Unpack(p.Shards)
 	clients, badClients := paired.Unpack(p.Clients)
 
-	if !detailed {
-		shards = shards.Refine()
-	}
-
 	return paired.Runs{
 		Shards: shards, Clients: clients, Route: p.Route, Calls: p.Calls,
-		Failure: p.Failure, Rejection: p.Rejection, Faults: *cmp.Or(p.Faults, &paired.Faults{}), Lasting: p.Lasting,
+		Failure: p.Failure, Rejection: p.Rejection, Faults: p.Faults, Lasting: p.Lasting,
 	}, cmp.Or(badShards, badClients)
 }
 
@@ -172,24 +160,18 @@ type reading struct {
 	files    routestats.Files
 	declared []Declaration
 	ends     endsReading
-	coarse   bool // the routes are counted as by Segue 0.5.0
 }
 
-// read fetches all pages. An older Segue refuses a request with a field that it does not know, and is then asked for less.
+// read fetches all pages.
 func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest) (reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
 	runs := paired.Reading{}
+	q.Detailed = q.Routes
 
 	for {
 		r, err := ask(ctx, node, &q)
-		if errors.Is(err, segue.ErrBadRequest) && q.Routes {
-			q.Routes, q.Detailed = q.Detailed, false
-
-			continue
-		}
-
 		if err != nil {
 			return reading{}, err
 		}
@@ -197,7 +179,7 @@ func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest
 		for i := range r.Handlers {
 			q.After = r.Handlers[i].Name
 
-			runs[q.After], err = r.Handlers[i].unpack(q.Detailed)
+			runs[q.After], err = r.Handlers[i].unpack()
 			if err != nil {
 				return reading{}, fmt.Errorf("entry point %s: %w", q.After, err)
 			}
@@ -206,7 +188,7 @@ func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest
 		if !r.More {
 			ends, err := unpackEnds(r.Ends)
 
-			return reading{runs: runs, files: r.Files, declared: r.Declared, ends: ends, coarse: q.Routes && !q.Detailed}, err
+			return reading{runs: runs, files: r.Files, declared: r.Declared, ends: ends}, err
 		}
 	}
 }

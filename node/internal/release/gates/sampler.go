@@ -62,16 +62,3 @@ func (s *sampler) add(sum totals, ro *ownership.Rollout, members []member, readi
 
 	return sum
 }
-
-// history returns the handlers' runs on the members of a release since they started.
-func (s *sampler) history(release string, members []member) map[string]gate.Runs {
-	var sum gate.Turns
-
-	for _, m := range members {
-		if m.Release == release {
-			sum = sum.Plus(s.last[m.Inc])
-		}
-	}
-
-	return sum.Handlers
-}

@@ -29,5 +29,5 @@ func TestCandidates(t *testing.T) {
 func TestSeniorityOnTheWire(t *testing.T) {
 	t.Parallel()
 
-	wiretest.Message(t, "verdict_seniority", &VerdictResponse{Seniority: true, Totals: &totals{ElapsedMS: 5, ObservedMS: 3}})
+	wiretest.Message(t, "verdict_seniority", &VerdictResponse{Seniority: true, Totals: totals{ElapsedMS: 5, ObservedMS: 3}})
 }

@@ -40,7 +40,8 @@ func (s *series) add(next sample) {
 		return
 	}
 
-	next.totals.Old.Handlers, next.totals.New.Handlers = nil, nil // they are not plotted
+	// Kept for 0.7.0: the totals of that release have the runs of each handler, which are not plotted.
+	next.totals.Old.Handlers, next.totals.New.Handlers = nil, nil
 	next.totals.Overview = nil
 
 	s.samples = append(s.samples, next)

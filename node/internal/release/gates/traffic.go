@@ -13,14 +13,13 @@ import (
 // Traffic holds the number of recent handler runs on each shard.
 type Traffic map[segue.ShardID]float64
 
-// Traffic asks all members. With an error, the result covers those that responded. The error matches
-// [segue.ErrUnsupported] if one runs Segue 0.3.0 or earlier.
-func (ev *Evaluator) Traffic(ctx context.Context) (Traffic, error) {
+// Traffic asks all members. The result covers those that responded.
+func (ev *Evaluator) Traffic(ctx context.Context) Traffic {
 	ctx, cancel := context.WithTimeout(ctx, interval) // short, because this call delays the start of a rollout
 	defer cancel()
 
 	_, members := ev.view()
-	readings, err := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (reading, error) {
+	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (reading, error) {
 		return runsSource(ev.askRuns).read(ctx, m.Node, RunsRequest{Span: recently})
 	})
 
@@ -34,7 +33,7 @@ func (ev *Evaluator) Traffic(ctx context.Context) (Traffic, error) {
 		}
 	}
 
-	return traffic, err
+	return traffic
 }
 
 // Supplement picks a shard from the later stages of a rollout if those of the first stage have too few runs for

@@ -38,7 +38,7 @@ type watched struct {
 	evaluation  *evaluation
 	sampler     sampler
 	detours     detours
-	unfit       map[segue.Incarnation]bool // members that run Segue 0.5.0 or earlier, or that lack the credentials for a gate's URL
+	unfit       map[segue.Incarnation]bool // members that lack the credentials for a gate's URL
 	ended       bool
 	observedMS  int64 // time covered by the samples that this node took itself
 
@@ -213,12 +213,12 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 				Holds: c.mayExtend(ro),
 			}
 		case err != nil:
-		case r.Totals == nil, !lastResort && (!r.Seniority || (r.Declines && r.Revision == ro.Revision)):
+		case !lastResort && r.Declines && r.Revision == ro.Revision:
 			c.unfit[m.Inc] = true
 
 			continue
 		case r.Revision == ro.Revision:
-			c.judgement, c.totals = r.judgement(), *r.Totals
+			c.judgement, c.totals = r.judgement(), r.Totals
 			c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
 			w.followPairing(ctx, m.Node)
 
@@ -266,12 +266,6 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	c.totals.Step, c.totals.ObservedMS = stepOf(ro), c.observedMS
 	c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
 
-	if runs := c.sampler.history(ro.From, members); len(runs) > 0 {
-		c.observation.History = runs
-	} else if c.observation.History == nil { // the old nodes left before this node took over
-		c.observation.History = c.observation.Old.Handlers
-	}
-
 	if ro.Phase <= ownership.Baking {
 		c.evaluation.sampleUsage(ro, members, readings, time.Duration(c.totals.ElapsedMS)*time.Millisecond)
 		w.judge(ctx, ro, members, readings)
@@ -285,7 +279,7 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 // nodes for survivors. New nodes keep theirs, because their silence would pause the rollout.
 func dropLaterRuns(old string, members []member, readings []*TurnsResponse) {
 	for i, m := range members {
-		if r := readings[i]; r != nil && m.Release == old && r.Start != 0 && r.Start != m.Start {
+		if r := readings[i]; r != nil && m.Release == old && r.Start != m.Start {
 			readings[i] = nil
 		}
 	}
@@ -372,8 +366,7 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	c.judgement = j
 }
 
-// advance proposes the commands that follow from the verdict. The leader would act on it only after its next copy,
-// and one on Segue 0.5.0 or earlier may never fetch it.
+// advance proposes the commands that follow from the verdict. The leader would act on it only after its next copy.
 func (w *watcher) advance(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()

@@ -62,11 +62,8 @@ func (s *Service) offerOf(ctx context.Context, release string) (Offer, error) {
 
 		cancel()
 
-		switch {
-		case err == nil:
+		if err == nil {
 			return *offer, nil
-		case errors.Is(err, segue.ErrUnsupported): // the node runs Segue 0.1.0, which has no hooks
-			return make(Offer), nil
 		}
 
 		errs = append(errs, err)

@@ -38,8 +38,6 @@ type Replay struct {
 	Now     int64        `msgpack:"n"` // the turn's time, in Unix nanoseconds
 	Seed    uint64       `msgpack:"s"` // seeds the turn's random numbers
 
-	// Segue 0.3.0 refuses these fields.
-
 	Timer string `msgpack:"t,omitempty"` // the ID of the timer that fires
 	Loads bool   `msgpack:"l,omitempty"` // a process without a record starts from the loader
 }

@@ -11,7 +11,7 @@ const (
 	maxWindow = 5 * time.Minute
 )
 
-// A Sample holds a reading of every node of both releases. A node that cannot measure has a nil reading.
+// A Sample holds a reading of every node of both releases.
 type Sample struct {
 	At       time.Duration // since any fixed time
 	Old, New []*Reading
@@ -112,10 +112,7 @@ func obstacle(s Sample) string {
 	programs := map[string]bool{}
 
 	for _, r := range slices.Concat(s.Old, s.New) {
-		switch {
-		case r == nil:
-			return "a node runs Segue 0.4.0 or earlier"
-		case programs[r.Program]:
+		if programs[r.Program] {
 			return "nodes share one program"
 		}
 

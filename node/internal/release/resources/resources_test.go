@@ -85,7 +85,6 @@ func TestJudge(t *testing.T) {
 		"early stage":      {changes{leak, func(s scene) { s.Stage.Last = false }}, false, "to judge: heap"},
 		"shards move":      {changes{spin, func(s scene) { s.Stage.Moving = true }}, false, "to judge: heap, goroutines, timers, CPU"},
 		"rare collections": {changes{func(s scene) { s.New[0].HeapAge = 30 }}, false, "to judge: heap"},
-		"older Segue":      {changes{func(s scene) { s.Old[0] = nil }}, false, "not judged, because a node runs Segue 0.4.0"},
 		"one program":      {changes{leak, func(s scene) { s.New[0].Program = "old" }}, false, "not judged, because nodes share"},
 	} {
 		var (

@@ -12,7 +12,7 @@ type Usage struct {
 	Active      float64 `msgpack:"r"` // goroutines that run or wait for a processor, without the one that measures
 	Work        Work    `msgpack:"w"`
 
-	// Descriptors is nil if a node reports none: up to Segue 0.5.0, or on a platform that cannot count them.
+	// Descriptors is nil if a node cannot count them.
 	Descriptors *Descriptors `msgpack:"d,omitempty"`
 }
 

@@ -223,7 +223,6 @@ func (e *exchange) count() {
 	run := classify(&e.request, &e.response)
 	if run.Panicked || (!e.excused && (!e.counted || (e.outcome.Timed() && !run.Outcome.Timed()))) {
 		e.stats.attribute(&e.request, &named, run)
-		e.stats.countCoarse(&e.request, &e.response, run)
 	}
 
 	e.counted, e.outcome = true, run.Outcome

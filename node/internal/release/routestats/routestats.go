@@ -35,7 +35,6 @@ type Stats struct {
 
 	requests atomic.Uint64
 	open     atomic.Int64
-	coarse   atomic.Pointer[Stats]
 	former   atomic.Pointer[formerRelease] // nil unless this node's release is the target of a rollout
 
 	mu       sync.RWMutex // guards the fields below
