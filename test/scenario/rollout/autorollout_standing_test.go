@@ -320,6 +320,36 @@ func TestOutagesStayExcusedWhenTheOldNodeIsReplaced(t *testing.T) {
 	})
 }
 
+// No old node crashes twice, because each is replaced after its outage.
+func TestThirdOutageRejectsARelease(t *testing.T) {
+	onSite(t, onDisk, func(s *manualSite) {
+		cfg := good("1.1.0")
+		cfg.Rollout.Bake = time.Hour
+		start := func() []*testcluster.Node {
+			return []*testcluster.Node{s.launch("a", cfg), s.launch("b", cfg), s.launch("c", cfg)}
+		}
+
+		added, name := start(), "old"
+
+		for i := range 3 {
+			s.awaitUnready(added[0], "is baking")
+			s.Kill(append(added, s.old)...)
+			added = start()
+			former := s.launch(name, good("1.0.0"))
+			s.Advance(20 * time.Second)
+
+			name = fmt.Sprint("replacement", i)
+			s.old = s.launch(name, good("1.0.0"))
+			s.WaitReady(s.old)
+			s.MustStop(former)
+			s.Advance(2 * time.Minute)
+		}
+
+		s.awaitUnready(added[0], "crashes: interruption 3")
+		s.wantCounters(s.old)
+	})
+}
+
 func TestReleaseUndoneInItsBakeNeverTurnsReady(t *testing.T) {
 	onSite(t, inMemory, func(s *manualSite) {
 		cfg := good("1.1.0")

@@ -205,6 +205,13 @@ func (g Gate) CountsCrashes() bool { return g.kind == crashesGate }
 
 // JudgeCrashes returns the verdict of a crashes gate, and explains it.
 func (g Gate) JudgeCrashes(o *Observation) (verdict Verdict, why string) {
+	if o.Interruptions > 0 {
+		limit := max(g.crashes, moreCrashes) + 1
+
+		return failIf(o.Interruptions > limit),
+			fmt.Sprintf("%s: interruption %d of a new node, and no old node has kept running (limit: %d)", g.text, o.Interruptions, limit)
+	}
+
 	return failIf(o.NewCrashes-o.OldCrashes > g.crashes),
 		fmt.Sprintf("%s: %d on the new release, %d on the old (limit: %d more)", g.text, o.NewCrashes, o.OldCrashes, g.crashes)
 }

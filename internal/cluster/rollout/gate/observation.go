@@ -9,6 +9,9 @@ const maxWindows = 20
 type Observation struct {
 	Old, New               Turns // totals; set by Advance
 	OldCrashes, NewCrashes int
+	// Interruptions is 0 while an old node has run since the rollout began. Otherwise any crash may have been an outage of all nodes,
+	// which stops each node once, so it is the highest number of crashes of one new node.
+	Interruptions int
 
 	// The recent turns of the new release, split into consecutive intervals. Advance ends a window once it has at
 	// least [Enough] turns.

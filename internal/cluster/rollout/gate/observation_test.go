@@ -51,3 +51,17 @@ func TestCrashes(t *testing.T) {
 		}
 	}
 }
+
+func TestThirdInterruptionFails(t *testing.T) {
+	t.Parallel()
+
+	for text, failing := range map[string]int{"crashes": 3, "crashes=0": 3, "crashes=5": 7} {
+		g, _ := gate.Parse(text)
+
+		for n, want := range map[int]gate.Verdict{1: gate.Pass, failing - 1: gate.Pass, failing: gate.Fail} {
+			if got, why := g.JudgeCrashes(&gate.Observation{NewCrashes: 10 * n, Interruptions: n}); got != want {
+				t.Errorf("%s after %d interruptions: got %s, %q", text, n, got, why)
+			}
+		}
+	}
+}

@@ -1,17 +1,14 @@
 package gates
 
 import (
-	"time"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/history"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 )
 
 // maxCrashes is the number of recent crashes that a [crashLog] keeps.
 const maxCrashes = 1024
-
-// returnWithin is how long after an old node the new ones may return from the same outage.
-const returnWithin = time.Minute
 
 // A crashLog derives crashes from the cluster's events. A node crashed if it was fenced or joined
 // again without draining or leaving first. Every node has the events, so the count survives a change
@@ -26,7 +23,6 @@ type crash struct {
 	index   uint64
 	release string
 	node    string
-	at      time.Time // when the node returned or was given up
 }
 
 func newCrashLog() *crashLog { return &crashLog{draining: map[string]bool{}} }
@@ -54,7 +50,7 @@ func (l *crashLog) apply(e *history.Event) {
 	}
 
 	if name, err := segue.ParseNodeName(e.Node); err == nil {
-		l.crashes = append(l.crashes, crash{e.Index, name.Release, e.Node, e.Time})
+		l.crashes = append(l.crashes, crash{e.Index, name.Release, e.Node})
 		l.crashes = l.crashes[max(len(l.crashes)-maxCrashes, 0):]
 	}
 }
@@ -68,73 +64,28 @@ func (l *crashLog) seed(members []member) {
 	}
 }
 
-// count returns the crashes of a release after a Raft index.
-func (l *crashLog) count(release string, since uint64) int {
-	n := 0
+// count returns the crashes of a release after a Raft index, and the highest number of them on one node.
+func (l *crashLog) count(release string, since uint64) (all, most int) {
+	byNode := map[string]int{}
 
 	for _, c := range l.crashes {
 		if c.index > since && c.release == release {
-			n++
+			byNode[c.node]++
+			all, most = all+1, max(most, byNode[c.node])
 		}
 	}
 
-	return n
+	return all, most
 }
 
-// nodes returns how often each node of a release has crashed after a Raft index.
-func (l *crashLog) nodes(release string, since uint64) map[string]int {
-	counts := map[string]int{}
+// observe counts the crashes of a rollout. A reading is nil if its member did not respond.
+func (l *crashLog) observe(o *gate.Observation, ro *ownership.Rollout, members []member, readings []*TurnsResponse) {
+	o.OldCrashes, _ = l.count(ro.From, ro.Since)
+	o.NewCrashes, o.Interruptions = l.count(ro.To, ro.Since)
 
-	for _, c := range l.crashes {
-		if c.index > since && c.release == release {
-			counts[c.node]++
+	for i, m := range members {
+		if readings[i] != nil && m.Release == ro.From && uint64(m.Inc) <= ro.Since { // a restart begins a later incarnation
+			o.Interruptions = 0
 		}
 	}
-
-	return counts
-}
-
-// excused returns how many crashes of a release after a Raft index are explained if all nodes went down a number of times.
-func (l *crashLog) excused(release string, since uint64, outages int) int {
-	n := 0
-
-	for _, count := range l.nodes(release, since) {
-		n += min(count, outages)
-	}
-
-	return n
-}
-
-// missedOutages returns how many outages of all nodes the first crash of an old node may stand for. A node that stays down through
-// several has only one crash recorded, so the new nodes that returned before or with it show how many it has missed. If an old node is
-// still absent, it may have missed all.
-func (l *crashLog) missedOutages(from, to string, since uint64, absent bool) int {
-	var (
-		outages, most, before int
-		returned              time.Time // of the old node that was last to return
-	)
-
-	old, returns := map[string]bool{}, map[string]int{}
-
-	for _, c := range l.crashes {
-		switch {
-		case c.index <= since:
-		case c.release == to:
-			returns[c.node]++
-			most = max(most, returns[c.node])
-
-			if c.at.Sub(returned) < returnWithin {
-				outages = min(most, before+1)
-			}
-		case c.release == from && !old[c.node]:
-			old[c.node], returned = true, c.at
-			outages, before = most, most
-		}
-	}
-
-	if absent {
-		return most
-	}
-
-	return outages
 }

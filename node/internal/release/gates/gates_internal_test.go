@@ -118,7 +118,10 @@ func TestCrashLog(t *testing.T) {
 			l.apply(&history.Event{Index: uint64(i + 1), Type: history.Type("member." + typ), Node: "svc_1.0.1@10.0.0.1:7946"})
 		}
 
-		if got := l.count("1.0.1", 0); got != want || l.count("1.0.0", 0)+l.count("1.0.1", l.index) != 0 {
+		other, _ := l.count("1.0.0", 0)
+		later, _ := l.count("1.0.1", l.index)
+
+		if got, most := l.count("1.0.1", 0); got != want || most != want || other+later != 0 {
 			t.Errorf("%s: %d crashes, want %d", events, got, want)
 		}
 	}
@@ -161,70 +164,41 @@ func TestSeriesIsBoundedAndComplete(t *testing.T) {
 	}
 }
 
-func TestOutagesExcuseOneCrashOfEachNodeEach(t *testing.T) {
+func TestOutagesInterruptARollout(t *testing.T) {
 	t.Parallel()
 
-	l := newCrashLog()
-	for i, node := range []string{"a", "b", "a", "b", "a", "a"} {
-		l.crashes = append(l.crashes, crash{index: uint64(i + 1), release: "1.1.0", node: node})
-	}
+	const since = 10
 
-	for outages, want := range map[int]int{1: 2, 2: 4, 3: 5} {
-		if got := l.excused("1.1.0", 0, outages); got != want {
-			t.Errorf("%d outages excuse %d crashes, want %d", outages, got, want)
-		}
-	}
-}
+	ro := &ownership.Rollout{From: "1.0.0", To: "1.1.0", Since: since}
+	members := []member{{Release: ro.From, Inc: since}, {Release: ro.From, Inc: since + 1}, {Release: ro.To, Inc: since}}
 
-func TestMostCrashesCountsNodesThatHaveNotReturned(t *testing.T) {
-	t.Parallel()
-
-	members := []member{{Name: "a", Release: "1.0.0"}, {Name: "b", Release: "1.0.0"}, {Name: "new", Release: "1.1.0"}}
-	up := &TurnsResponse{}
-
-	for name, tt := range map[string]struct {
-		recorded map[string]int
-		readings []*TurnsResponse
-		want     int
-	}{
-		"none has crashed":       {nil, []*TurnsResponse{up, up, up}, 0},
-		"all have returned":      {map[string]int{"a": 2, "b": 1}, []*TurnsResponse{up, up, up}, 2},
-		"one is down":            {nil, []*TurnsResponse{up, nil, up}, 1},
-		"both are down again":    {map[string]int{"a": 1, "b": 1}, []*TurnsResponse{nil, nil, up}, 2},
-		"one with fewer is down": {map[string]int{"a": 3, "b": 1}, []*TurnsResponse{up, nil, up}, 3},
-		"one has left":           {map[string]int{"a": 1, "gone": 2}, []*TurnsResponse{up, up, up}, 2},
-		"a new node is down":     {nil, []*TurnsResponse{up, up, nil}, 0},
+	// Each letter is the return of a node after a crash: o and p are old nodes, and a and b new ones. With an exclamation mark, a
+	// further old node has kept running.
+	for returns, want := range map[string]gate.Verdict{
+		"ab": gate.Pass, "opab": gate.Pass, "abop": gate.Pass,
+		"abab": gate.Pass, "abopab": gate.Pass, "aboab": gate.Pass, "ababo": gate.Pass, "oabpab": gate.Pass, "oababo": gate.Pass,
+		"ababa": gate.Fail, "opabopabopab": gate.Fail, "oooooo": gate.Pass,
+		"a!": gate.Pass, "aa!": gate.Fail, "ab!": gate.Fail, "oab!": gate.Pass, "oabab!": gate.Fail,
 	} {
-		if got := mostCrashes("1.0.0", tt.recorded, members, tt.readings); got != tt.want {
-			t.Errorf("%s: %d crashes, want %d", name, got, tt.want)
-		}
-	}
-}
+		l, readings := newCrashLog(), []*TurnsResponse{nil, {}, {}}
 
-func TestOldNodeMayStayDownThroughSeveralOutages(t *testing.T) {
-	t.Parallel()
-
-	// Each letter is the return of a node after a crash: o and p are old nodes, and a and b new ones. A space is a long pause, and a
-	// question mark an old node that is still down.
-	for returns, want := range map[string]int{
-		"ab": 0, "opab": 1, "abop": 1, "abop ab": 1, "aboab": 2, "abab o": 2, "oabpab": 2, "oababo": 1, "abab?": 2,
-	} {
-		l, at := newCrashLog(), time.Now()
-		events, absent := strings.CutSuffix(returns, "?")
-
-		for i, node := range events {
+		for i, node := range returns {
 			switch {
-			case node == ' ':
-				at = at.Add(returnWithin)
+			case node == '!':
+				readings[0] = &TurnsResponse{}
 			case node >= 'o':
-				l.crashes = append(l.crashes, crash{uint64(i + 1), "1.0.0", string(node), at})
+				l.crashes = append(l.crashes, crash{uint64(since + 1 + i), ro.From, string(node)})
 			default:
-				l.crashes = append(l.crashes, crash{uint64(i + 1), "1.1.0", string(node), at})
+				l.crashes = append(l.crashes, crash{uint64(since + 1 + i), ro.To, string(node)})
 			}
 		}
 
-		if got := l.missedOutages("1.0.0", "1.1.0", 0, absent); got != want {
-			t.Errorf("%s: %d outages, want %d", returns, got, want)
+		var o gate.Observation
+
+		l.observe(&o, ro, members, readings)
+
+		if got, why := gate.Crashes().JudgeCrashes(&o); got != want {
+			t.Errorf("%s: got %s (%s), want %s", returns, got, why, want)
 		}
 	}
 }

@@ -285,24 +285,6 @@ func dropLaterRuns(old string, members []member, readings []*TurnsResponse) {
 	}
 }
 
-// mostCrashes returns the highest number of crashes of one node of a release, even if it is no longer a member. A crash is recorded
-// only when its node returns or is given up, so a member without a reading may have one more.
-func mostCrashes(release string, recorded map[string]int, members []member, readings []*TurnsResponse) int {
-	most := 0
-
-	for _, count := range recorded {
-		most = max(most, count)
-	}
-
-	for i, m := range members {
-		if m.Release == release && readings[i] == nil {
-			most = max(most, recorded[m.Name]+1)
-		}
-	}
-
-	return most
-}
-
 // judge runs the gates, if the rollout has any.
 func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []member, readings []*TurnsResponse) {
 	if len(ro.Gates) == 0 {
@@ -312,28 +294,14 @@ func (w *watcher) judge(ctx context.Context, ro *ownership.Rollout, members []me
 	c := w.current
 	silent := ""
 
-	var survived, absent bool // an old node has kept running; one has neither responded nor returned
-
-	w.readEvents(ctx)
-
-	restarted := w.crashes.nodes(ro.From, ro.Since)
-
 	for i, m := range members {
-		survived = survived || (readings[i] != nil && m.Release == ro.From && uint64(m.Inc) <= ro.Since && restarted[m.Name] == 0)
-		absent = absent || (readings[i] == nil && m.Release == ro.From && restarted[m.Name] == 0)
-
 		if readings[i] == nil && m.owner && m.Release == ro.To {
 			silent = m.Name
 		}
 	}
 
-	c.observation.OldCrashes, c.observation.NewCrashes = w.crashes.count(ro.From, ro.Since), w.crashes.count(ro.To, ro.Since)
-
-	if !survived {
-		// All nodes may have crashed together, which is no evidence against the new release, even if its nodes return first.
-		outages := max(mostCrashes(ro.From, restarted, members, readings), w.crashes.missedOutages(ro.From, ro.To, ro.Since, absent))
-		c.observation.OldCrashes = max(c.observation.OldCrashes, w.crashes.excused(ro.To, ro.Since, max(outages, 1)))
-	}
+	w.readEvents(ctx)
+	w.crashes.observe(&c.observation, ro, members, readings)
 
 	if p := c.evaluation.pairing; p != nil {
 		w.ev.Cluster.Table(func(t *ownership.Table) { p.waive(ro, acceptedFor(t, ro.To)) })
