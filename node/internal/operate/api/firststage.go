@@ -14,7 +14,7 @@ import (
 
 // canaryStage finds the shards of the canary, the processes that an operator wants moved first, and prepends a
 // stage for them to req.Stages.
-func (b *Backend) canaryStage(ctx context.Context, req *rollout.Request, processes []string) (notes.ChosenShards, error) {
+func (b *Backend) canaryStage(req *rollout.Request, processes []string) (notes.ChosenShards, error) {
 	chosen := notes.ChosenShards{Request: req.ID, Canary: processes}
 	if len(processes) == 0 {
 		return chosen, nil

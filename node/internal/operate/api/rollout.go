@@ -173,7 +173,7 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 		req.Budget = ownership.Budget{Set: true, Most: uint32(*r.MaxQuarantined), Abort: r.OverBudget == admin.OverBudgetAbort}
 	}
 
-	chosen, err := b.canaryStage(ctx, &req, r.Canary)
+	chosen, err := b.canaryStage(&req, r.Canary)
 	if err != nil {
 		return admin.Rollout{}, err
 	}
