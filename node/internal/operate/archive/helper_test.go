@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package archive_test
 
 import (
