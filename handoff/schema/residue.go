@@ -48,7 +48,7 @@ func (r Residue) Finalize(oldest, newest Version) (Residue, error) {
 }
 
 // MapValues returns r with each encoded value in it replaced by the result of f, in a fixed order. Nodes use it to
-// remove time zones for a peer that runs Segue 0.1.0, which reads only UTC times.
+// put the time zones back into a stored record that has them in a table.
 //
 // Unsupported: only Segue's own packages may use it.
 func (r Residue) MapValues(f func(value []byte) []byte) (Residue, error) {
