@@ -244,10 +244,6 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 		f = problemFailure(&p)
 	}
 
-	if w.receive != nil && p.Code == apiwire.CodeNoPath { // the gateway's version of Segue has no streams
-		f.class = unserved
-	}
-
 	// The gateway runs the query only after the response has begun. The query therefore cannot have caused
 	// this failure, and retries need no limit.
 	if f.class == interrupted {

@@ -135,7 +135,7 @@ func (d *decider) succeed(o *orphan) {
 
 // storeHasMore reports whether a takeover by the heir, a session's target, would lose processes that the owner has
 // stored but not sent. The leader normally ends such a session before it fences the owner (see [Aborts]), but a
-// former leader with an older version of Segue may not have done so.
+// log that an earlier version of Segue stored may lack those aborts.
 func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
 	owner, known := d.t.Members[o.Owner], d.ev.Members[o.Owner]
 

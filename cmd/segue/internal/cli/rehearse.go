@@ -147,10 +147,7 @@ func readMessages(path string) ([]admin.SampleMessage, error) {
 func (a *app) judgeAnswers(r *admin.Answers) error {
 	switch {
 	case r == nil:
-		return &exitError{
-			code: exitUnavailable,
-			err:  errors.New("this node's version of Segue cannot compare answers; ask a node of the new release"),
-		}
+		return &exitError{code: exitUnavailable, err: errors.New("the rehearsal compared no answers")}
 	case differ(r) && a.Format.HumanReadable(): // the report has the summary
 		return &exitError{code: exitRefused, err: errors.New("the gate answers failed")}
 	case differ(r):

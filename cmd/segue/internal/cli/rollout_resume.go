@@ -37,11 +37,8 @@ func newRolloutResume(a *app) *cobra.Command {
 				req.Actor = a.actor()
 
 				// A rollout with a stage time waits after each stage. If a response is lost, the request ID keeps
-				// the retry from ending the next wait too. Other rollouts get no ID, because they may run on a
-				// version of Segue that has neither stage times nor this field.
-				if before.StageMS != 0 {
-					req.RequestID = newRequestID()
-				}
+				// the retry from ending the next wait too.
+				req.RequestID = newRequestID()
 
 				ro, err := retry(ctx, a, func(ctx context.Context) (admin.Rollout, error) {
 					return c.ResumeRollout(ctx, before.Revision, req)
