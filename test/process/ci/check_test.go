@@ -17,7 +17,9 @@ func TestScriptChecksWhatChanged(t *testing.T) {
 	m.stub("gcc", "")
 	m.git("rm", "gone/gone.go")
 	m.commit("Change", map[string]string{"a/testdata/x/main.go": "", "same/README.md": "", "deploy/helm/values.yaml": ""})
-	m.write(map[string]string{"b/é.go": "", "c/c.go": "edited", "d/static/page.html": "", "otelsegue/new.go": "", "examples/kv/README.md": ""})
+	m.write(map[string]string{
+		"b/é.go": "", "c/c.go": "edited", "d/static/page.html": "", "otelsegue/new.go": "", "examples/integrations/kv/README.md": "",
+	})
 
 	output, ok := m.run("bash", ".ci/check")
 	if !ok {
