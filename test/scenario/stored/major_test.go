@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -180,25 +179,15 @@ func (f majorFormat) write(t *testing.T, c *testcluster.Cluster, path string) {
 	bakeNewer(t, c, old)
 	newer.populate(t, next)
 
-	switch {
-	case f.isBackup():
-		_, err := next.Admin().BackupToFile(t.Context(), path, nil)
-		fleettest.Must(t, err)
-		c.Kill(old, next)
+	if !f.isBackup() {
+		pack(t, stopAll(t, c, root, f.base.Checkpoint), path)
 
 		return
-	case f.base.Checkpoint:
-		c.MustStop(old, next)
-	default:
-		c.Kill(old, next)
 	}
 
-	disks := t.TempDir()
-	for _, s := range []side{older, newer} {
-		fleettest.Must(t, os.CopyFS(filepath.Join(disks, s.name), os.DirFS(c.Dir(filepath.Join(root, s.name)))))
-	}
-
-	pack(t, disks, path)
+	_, err := next.Admin().BackupToFile(t.Context(), path, nil)
+	fleettest.Must(t, err)
+	c.Kill(old, next)
 }
 
 // bakeNewer waits until the newer release has all shards. It starts a rollout unless one is active.

@@ -10,8 +10,6 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-var mirroredHosts = []string{"a", "b", "c"}
-
 // A mirroredCluster has three hosts that save their shards and mirrors when all of them stop.
 type mirroredCluster struct{ durability node.Durability }
 
@@ -23,14 +21,14 @@ func mirroredFile(file string, durability node.Durability) format {
 
 // start starts the hosts, with their data directories under root.
 func (m mirroredCluster) start(c *testcluster.Cluster, root string, outage bool) *testcluster.Node {
-	for _, name := range mirroredHosts {
+	for _, name := range hosts {
 		cfg := service(outage)
 		cfg.Name, cfg.DataDir = name, filepath.Join(root, name)
 		cfg.Mirrors, cfg.Checkpoint = 1, true
 		cfg.Durability = m.durability
-		cfg.Expect = len(mirroredHosts)
+		cfg.Expect = len(hosts)
 
-		for _, seed := range mirroredHosts {
+		for _, seed := range hosts {
 			cfg.Join = append(cfg.Join, c.Addr(seed))
 		}
 
@@ -63,7 +61,7 @@ func (m mirroredCluster) write(t *testing.T, c *testcluster.Cluster, path string
 func (m mirroredCluster) check(t *testing.T, path string) {
 	t.Helper()
 
-	for _, lost := range mirroredHosts {
+	for _, lost := range hosts {
 		opener(func(t *testing.T, c *testcluster.Cluster, path string) *testcluster.Node {
 			t.Helper()
 

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-var keep = flag.String("keep", "", "the directory in which TestCurrentFilesOpen leaves its files")
+var keep = flag.String("keep", "", "the directory in which the tests of current files leave them")
 
 // Simulated time starts at the same instant in every test. A file is opened this much later, which
 // is after it was written and before its request IDs expire.
@@ -33,39 +34,34 @@ type format struct {
 }
 
 var formats = []format{
-	{"store.zip", 3, writeStore, opener(openStore).check},
-	{"checkpoint.zip", 3, writeCheckpoint, opener(openCheckpoint).check},
-	{"backup.segue", 3, writeBackup, opener(openBackup).check},
+	{"store.zip", 2, writeStore, opener(openStore).check},
+	{"checkpoint.zip", 2, writeCheckpoint, opener(openCheckpoint).check},
+	{"backup.segue", 2, writeBackup, opener(openBackup).check},
 	{"retained.zip", 5, writeRetained, checkRetained},
 	majorFile("major-store.zip", node.Config{Durability: node.DurabilitySync}),
 	majorFile("major-checkpoint.zip", node.Config{Checkpoint: true}),
 	majorFile("major-backup.segue", node.Config{}),
 	mirroredFile("mirrored-checkpoint.zip", node.DurabilityOff),
 	mirroredFile("mirrored-store.zip", node.DurabilityAsync),
+	clusterFile("cluster-checkpoint.zip", 1, clusterFormat{base: node.Config{Checkpoint: true}}),
+	clusterFile("cluster-store.zip", 2, clusterFormat{base: node.Config{Durability: node.DurabilitySync}, snapshot: true}),
+	rolloutFile("rollout-paused.zip", 1, pausedRollout),
+	rolloutFile("rollout-baking.zip", 1, bakingRollout),
+	rolloutFile("rollout-automatic.zip", 2, automaticRollout),
+	{"kept-backups.zip", 7, writeKeptBackups, checkKeptBackups},
 }
+
+// The dump of a PostgreSQL store is opened only with the build tag postgres.
+const (
+	postgresFile  = "postgres.zip"
+	postgresSince = 2
+)
 
 func TestReleasedFilesOpen(t *testing.T) {
 	t.Parallel()
 
 	for _, f := range formats {
-		commits := fleettest.Released(t)[f.since-1:]
-		if len(commits) == 0 {
-			t.Fatal(".ci/released has no commit for this test")
-		}
-
-		for _, commit := range commits {
-			path := filepath.Join("testdata", commit[:8], f.file)
-
-			t.Run(commit[:8]+"/"+f.file, func(t *testing.T) {
-				t.Parallel()
-
-				if _, err := os.Stat(path); err != nil {
-					t.Fatalf("%v; for a new release, run test/scenario/stored/write.sh %s", err, commit[:8])
-				}
-
-				f.check(t, path)
-			})
-		}
+		forEachReleased(t, f.file, f.since, f.check)
 	}
 }
 
@@ -80,6 +76,33 @@ func TestCurrentFilesOpen(t *testing.T) {
 
 			synctest.Test(t, func(t *testing.T) { f.write(t, testcluster.New(t, testcluster.Config{}), path) })
 			f.check(t, path)
+		})
+	}
+}
+
+// forEachReleased checks the file of each release, from number since on, in a parallel subtest. A missing file fails the test.
+func forEachReleased(t *testing.T, file string, since int, check func(t *testing.T, path string)) {
+	t.Helper()
+
+	list, err := os.ReadFile("../../../.ci/released")
+	fleettest.Must(t, err)
+
+	commits := strings.Fields(string(list))
+	if len(commits) < since {
+		t.Fatalf(".ci/released has no commit for %s", file)
+	}
+
+	for _, commit := range commits[since-1:] {
+		path := filepath.Join("testdata", commit[:8], file)
+
+		t.Run(commit[:8]+"/"+file, func(t *testing.T) {
+			t.Parallel()
+
+			if _, err := os.Stat(path); err != nil {
+				t.Fatalf("%v; for a new release, run test/scenario/stored/write.sh %s", err, commit[:8])
+			}
+
+			check(t, path)
 		})
 	}
 }
