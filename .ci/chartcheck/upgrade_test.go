@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
-	"os"
 	"os/exec"
+	"path/filepath"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -29,26 +27,18 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// charts returns the current chart and that of each released commit which has one.
+// charts returns the current chart and that of the previous release. The latter is also there with the values that
+// "helm upgrade --reuse-values" has handed down to it from the first chart.
 func charts(t *testing.T) map[string]*chart.Chart {
 	t.Helper()
 
-	git := func(args ...string) []byte {
-		return must(exec.CommandContext(t.Context(), "git", append([]string{"-C", "../.."}, args...)...).Output())
-	}
-	found := map[string]*chart.Chart{"current": must(loader.Load(chartDir))}
+	source := strings.TrimSpace(string(must(exec.CommandContext(t.Context(), "../previous").Output())))
+	previous := filepath.Join(source, "deploy", "helm", "segue")
 
-	for _, commit := range regexp.MustCompile(`(?m)^[0-9a-f]{7,}`).FindAllString(string(must(os.ReadFile("../released"))), -1) {
-		if len(git("ls-tree", commit, "deploy/helm")) > 0 {
-			found[commit] = must(loader.LoadArchive(bytes.NewReader(git("archive", "--format=tgz", commit+":deploy/helm"))))
-		}
-	}
+	reused := must(loader.Load(previous))
+	reused.Values = must(common.ReadValuesFile("testdata/first-values.yaml"))
 
-	if len(found) == 1 {
-		t.Fatal("no released commit has a chart")
-	}
-
-	return found
+	return map[string]*chart.Chart{"current": must(loader.Load(chartDir)), "previous": must(loader.Load(previous)), "reused": reused}
 }
 
 // An installation is a Helm release, whose objects the templates can look up.
@@ -175,7 +165,7 @@ func TestOneReleaseDoesNotRestartAnother(t *testing.T) {
 	for from, c := range charts(t) {
 		for _, storage := range []string{"networkPolicy=true", "persistence.enabled=true", "postgres.enabled=true"} {
 			if key, _, _ := strings.Cut(strings.TrimSuffix(storage, "=true"), "."); c.Values[key] == nil {
-				continue // that chart had no such value
+				continue // the first chart had no such value
 			}
 
 			in := install(c, storage+",releases={1.0.0}")

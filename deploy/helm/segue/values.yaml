@@ -61,7 +61,7 @@ settings:
   rollout-traffic: true
   # rollout-stages: [5, 50, 100]
   rollout-gates: [answers, errors, latency]
-  # Adds the gate "resources", which an image with Segue 0.4.0 would refuse in the list above.
+  # Adds the gate "resources" to that list, also if you replace it.
   rollout-resources: true
   # How long the last pods serve on and wait for their replacements. Not with persistence.
   # successor-wait: 2m
@@ -83,7 +83,7 @@ progressDeadlineSeconds: 900
 terminationGracePeriodSeconds: 390
 
 # Both request and limit, because an evicted pod loses its unmirrored state. A node derives
-# GOMEMLIMIT from it, also after a resize; before Segue 0.5.0, set that in env. Whole Mi or Gi.
+# GOMEMLIMIT from it, also after a resize. Whole Mi or Gi.
 memory: 256Mi
 cpu: 250m
 # At least cpu. Default: no limit.

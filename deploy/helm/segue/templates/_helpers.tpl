@@ -1,6 +1,7 @@
 {{/*
-With --reuse-values, Helm takes the defaults of the installed chart in place of values.yaml. This adds
-the values that an earlier chart lacks, with the behavior that it had. Every template includes it first.
+With --reuse-values, Helm takes the defaults of the installed chart in place of values.yaml, and stores them again.
+An installation thus has those of its first chart for ever. This adds what they lack, with the behavior that it had.
+Every template includes it first.
 */}}
 {{- define "segue.defaults" -}}
 {{- $added := dict

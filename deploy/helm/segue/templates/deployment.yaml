@@ -12,7 +12,7 @@
 {{- $omitted := and $.Values.autoscaled (or $.Release.IsInstall (dig "metadata" "annotations" "segue/replicas" "" $live)) }}
 {{- /*
 A restart beside another release would move shards without a rollout, so the pods of another chart stay as they are.
-The annotation has the version that rendered the pod template. Charts before 0.7.0 wrote none.
+The annotation has the version that rendered the pod template.
 */}}
 {{- $rendered := dig "metadata" "annotations" "segue/template" "" $live }}
 {{- $frozen := and $live (ne $rendered $chart) (gt (len (default (list) $.Values.releases)) 1) }}

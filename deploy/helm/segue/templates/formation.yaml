@@ -8,7 +8,7 @@
 {{- end -}}
 {{- $expect := include "segue.expect" $nodes -}}
 # SEGUE_EXPECT and SEGUE_FORM_AGAIN of the workload that may form the cluster. The first changes after the install,
-# which in a pod template would restart the pods. Images with Segue 0.5.0 or earlier ignore the second.
+# which in a pod template would restart the pods.
 apiVersion: v1
 kind: ConfigMap
 metadata:
