@@ -137,14 +137,11 @@ race: ## run the packages that use goroutines under the race detector, uncached 
 e2e: ## kill real processes at every step of a session
 	$(EXTERNAL) test -tags e2e $(E2E_FLAGS) -count=1 -timeout=15m -parallel=4 ./e2e
 
-versions: ## run e2e with two Segue versions; the old release is built from the commit FORMER
-	rm -rf dist/former && mkdir -p dist/former
-	git archive $(FORMER) | tar -x -C dist/former
-	cd dist/former/test && { [ ! -d external/e2e ] || cd external; } && $(GO) test -tags e2e -c -o $(CURDIR)/dist/former.test ./e2e
-	rm -rf dist/former
+versions: ## run e2e with two Segue versions; the old nodes run the previous release
+	$(GO) -C "$$(.ci/previous)/test/external" test -tags e2e -c -o $(CURDIR)/dist/former.test ./e2e
 	E2E_FORMER=$(CURDIR)/dist/former.test $(MAKE) e2e
 
-redeploy: ## replace, roll out and kill real processes, including those of the released commits; needs PostgreSQL's server programs
+redeploy: ## replace, roll out and kill real processes, including those of the previous release; needs PostgreSQL's server programs
 	$(GO) test -tags e2e -count=1 -timeout=25m -parallel=4 -v ./test/process/redeploy
 
 .PHONY: badreleases
@@ -164,7 +161,7 @@ platform-trials: image dist/systemd.tar ## deploy releases with faulty routes un
 differential: ## compare SEEDS generated requests, starting at SEED, when passed to another node and when served directly
 	$(GO) test -count=1 -timeout=2h ./node/internal/release/traffic/differential -args -seed $(SEED) -seeds $(SEEDS)
 
-passing: ## pass clients between real processes of this version and of Segue 0.5.0 and 0.6.0
+passing: ## pass clients between real processes of this version and of the previous release
 	$(GO) test -tags e2e -count=1 -timeout=10m ./test/process/passing
 
 deploys: ## deploy DEPLOYS releases that each add or remove a feature, behind the guide's nginx under mixed traffic; BUSY=on relaxes the latency gate; Linux only
@@ -184,7 +181,7 @@ netns: ## inject every fault into six hosts with their own networks and disks; n
 	$(EXTERNAL) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run 'TestFaults|TestMachineSlowsThenDies' ./e2e -args -fault-seed $(SEED)
 
 .PHONY: failover throttled
-failover: ## measure the outages after KILLS crashes and lost machines beside Segue 0.4.0, and in clusters of both versions
+failover: ## measure the outages after KILLS crashes and lost machines beside the previous release, and in clusters of both versions
 	$(GO) test -tags e2e -count=1 -timeout=40m -parallel=2 -v -run 'Outages|Mixed' ./test/process/failover -args -kills $(or $(KILLS),10)
 
 throttled: ## run saturated nodes with the shortest failover time for ten minutes, each limited to MILLICORES; needs root
@@ -199,7 +196,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -exec '$(TAGGED) postgres' -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/rollout ./test/scenario/storage
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/scenario/stored ./test/scenario/rollout ./test/scenario/storage
 
 .PHONY: surroundings
 surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
@@ -288,10 +285,9 @@ tidy: ## check that go.mod and go.sum are tidy
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
-mixed: ## run the demo with kills; the old release is built from the commit FORMER
+mixed: ## run the demo with kills; the old nodes run the previous release
 	programs=$$(mktemp -d); trap 'rm -rf "$$programs"' EXIT; \
-	git archive --prefix=former/ $(FORMER) | tar -x -C "$$programs"; \
-	$(GO) -C "$$programs/former" build -o "$$programs" ./examples/donation/v1.0.0; \
+	cp "$$(.ci/previous ./examples/donation/v1.0.0)" "$$programs"; \
 	$(GO) build -o "$$programs" ./examples/donation/v1.0.1; \
 	$(GO) run ./cmd/segue demo --processes 2000 --programs "$$programs" --kill -o json
 

@@ -7,8 +7,7 @@ import (
 	"github.com/segue-cluster/segue/store/pgstore"
 )
 
-// useDatabase makes the state durable in PostgreSQL if DATABASE_URL is set. When test/process/gates builds this service
-// against a released version of Segue, it replaces this file with a stub.
+// useDatabase makes the state durable in PostgreSQL if DATABASE_URL is set.
 func useDatabase(cfg *node.Config) (err error) {
 	if dsn := os.Getenv("DATABASE_URL"); dsn != "" {
 		cfg.Durability = node.DurabilitySync

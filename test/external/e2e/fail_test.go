@@ -178,7 +178,7 @@ func (f *fixture) isGivenUp(c *child) {
 		why, _, _ = strings.Cut(log[i+1:], "\n")
 	}
 
-	if !mentions(why, "was fenced by the cluster") {
+	if !strings.Contains(why, "was fenced by the cluster") {
 		f.t.Errorf("%s exited with %q, want that it was fenced", c.Name, why)
 	}
 }

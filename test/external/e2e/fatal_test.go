@@ -47,7 +47,7 @@ func TestHandlerThatEndsItsNode(t *testing.T) {
 			l.close()
 
 			body := strings.Replace(c.body, "%s", l.ledgers[1].addr.String(), 1)
-			if status, p := f.callAside(ctx, l.ledgers[0].addr.String()+"/"+c.call, body); !mentions(p.Detail, c.answer) {
+			if status, p := f.callAside(ctx, l.ledgers[0].addr.String()+"/"+c.call, body); !strings.Contains(p.Detail, c.answer) {
 				t.Errorf("the answer is %d %+v, want one with %q", status, p, c.answer)
 			}
 
@@ -90,5 +90,5 @@ func (f *fixture) callAside(ctx context.Context, path, body string) (status int,
 
 // logged reports whether a node that runs has said something.
 func (f *fixture) logged(text string) bool {
-	return slices.ContainsFunc(f.alive(), func(c *child) bool { return mentions(c.Log(), text) })
+	return slices.ContainsFunc(f.alive(), func(c *child) bool { return strings.Contains(c.Log(), text) })
 }

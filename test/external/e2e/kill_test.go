@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -301,7 +302,7 @@ func (r *run) finish(ctx context.Context, dead *child, shard segue.ShardID) {
 	r.t.Helper()
 
 	want := cmp.Or(r.k.phase, admin.Completed)
-	if got := r.ended(ctx); got.Phase != want || !mentions(got.Message, r.k.says) {
+	if got := r.ended(ctx); got.Phase != want || !strings.Contains(got.Message, r.k.says) {
 		r.t.Errorf("the rollout is %s (%q), want %s (%q)", got.Phase, got.Message, want, r.k.says)
 	}
 

@@ -46,7 +46,7 @@ type child struct {
 	away   atomic.Bool // it is not to be asked
 }
 
-// formerProgram names these tests as built from an earlier version of Segue, which then
+// formerProgram names these tests as built from the previous release of Segue, which then
 // runs the nodes of the old release: make versions.
 const formerProgram = "E2E_FORMER"
 

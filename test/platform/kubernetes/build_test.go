@@ -81,24 +81,13 @@ func kubePath() (string, error) {
 	return filepath.Join(cache, "segue", fmt.Sprintf("kube-%x", key.Sum(nil)[:8])), nil
 }
 
-// downloadModules fetches the dependencies of this version and of the released ones that the tests build without a network.
+// downloadModules fetches the dependencies of this version and of the previous release, which the tests build without a network.
 func downloadModules() error {
 	const download = `set -e
 		go mod download
-		for commit; do
-			git archive "$commit" go.mod go.sum | tar -xC "$DIR"
-			go -C "$DIR" mod download
-		done`
+		go -C "$(.ci/previous)" mod download`
 
-	dir, err := os.MkdirTemp("", "modules")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-
-	_, err = fleet.Output(context.Background(), fleet.Command{
-		Dir: root, Args: []string{"sh", "-c", download, "sh", formerCommit, ignoringCommit}, Env: []string{"DIR=" + dir},
-	})
+	_, err := fleet.Output(context.Background(), fleet.Command{Dir: root, Args: []string{"sh", "-c", download}})
 
 	return err
 }

@@ -41,14 +41,11 @@ func TestPostgres(t *testing.T) {
 	tr.verify()
 }
 
-// ignoringCommit is the release of Segue 0.6.0.
-const ignoringCommit = "c5ac86af"
-
-// An installation of Segue 0.6.0 whose service never opened its database keeps every write on its way there.
+// An installation of the previous release whose service never opened its database keeps every write on its way there.
 func TestIgnoredDatabase(t *testing.T) {
 	const ignoring = "0.9.1"
 
-	formerChart := buildFormer(t, ignoringCommit, ignoring) // before the other tests begin, whose pods the compiler would starve
+	formerChart := buildFormer(t, ignoring) // before the other tests begin, whose pods the compiler would starve
 
 	t.Parallel()
 
@@ -57,13 +54,14 @@ func TestIgnoredDatabase(t *testing.T) {
 	i := newInstallation(t)
 	i.createSecret("database-url=" + dsn)
 	i.helm(slices.Concat([]string{"install", app, formerChart}, testValues, []string{
-		"--set", "postgres.enabled=true,postgres.variable=IGNORED,settings.passivate-after=1s,image.tag=" + ignoring,
+		"--set", "postgres.enabled=true,postgres.variable=IGNORED,settings.require-shared-store=false",
+		"--set", "settings.passivate-after=1s,image.tag=" + ignoring,
 	})...)
 	i.awaitDeploy(ignoring) // Kubernetes would remove pods that are not available yet before the rejected ones
 
 	tr, serving := i.write(), i.pods()
 
-	i.upgrade(first)
+	i.upgrade(first, "--set", "settings.require-shared-store=true")
 	i.awaitFailure(exitRejected, "a shared store is required")
 
 	i.upgrade(second, "--set", "postgres.variable=DATABASE_URL,settings.rollout-stage-time=1h")

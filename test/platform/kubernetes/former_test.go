@@ -7,11 +7,8 @@ import (
 	"testing"
 )
 
-// formerCommit is the release of Segue 0.5.0.
-const formerCommit = "a39bc219"
-
 func TestFormerRelease(t *testing.T) {
-	formerChart := buildFormer(t, formerCommit, former) // before the other tests begin, whose pods the compiler would starve
+	formerChart := buildFormer(t, former) // before the other tests begin, whose pods the compiler would starve
 
 	t.Parallel()
 

@@ -68,12 +68,12 @@ func buildImages() error {
 	return a.write(imageArchive)
 }
 
-// buildFormer gives the shared machines an image with the tag, built from a released commit. It returns the
-// chart of that commit.
-func buildFormer(t *testing.T, commit, tag string) string {
+// buildFormer gives the shared machines an image with the tag, built from the previous release. It returns the
+// chart of that release.
+func buildFormer(t *testing.T, tag string) string {
 	t.Helper()
 
-	source, programs := fleettest.Checkout(t, commit, "test/platform/kubernetes/testdata"), t.TempDir()
+	source, programs := fleettest.PreviousSource(t), t.TempDir()
 	a, path := newArchive(), filepath.Join(programs, "images.tar")
 
 	fleettest.Must(t, a.addService(source, programs, map[string]string{tag: ""}))

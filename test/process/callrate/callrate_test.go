@@ -23,22 +23,19 @@ const (
 	sample  = time.Second
 	// A run alternates between the two versions this often, because the speed of a machine drifts.
 	samples = 4
-	// Segue 0.5.0 is the last version that starts every turn at once.
-	withoutAdmission = "a39bc219"
 )
 
-// form starts a cluster of the service as built in source, and returns the URL of its counters.
-func form(b *testing.B, source string, size int, flags ...string) string {
+// form starts a cluster of a program, and returns the URL of its counters.
+func form(b *testing.B, program string, size int, flags ...string) string {
 	b.Helper()
 
-	f, dir := fleettest.New(b), b.TempDir()
-	fleettest.Run(b, fleet.Build(source, dir, "./"+service))
+	f := fleettest.New(b)
 
 	nodes := make([]*fleet.Node, size)
 	for i := range nodes {
 		nodes[i] = f.NewNode(fmt.Sprint("n", i))
 
-		args := append([]string{filepath.Join(dir, "service"), fmt.Sprint("--expect=", size)}, flags...)
+		args := append([]string{program, fmt.Sprint("--expect=", size)}, flags...)
 		if i > 0 {
 			args = append(args, "--join", nodes[0].Addrs.Gossip)
 		}
@@ -127,11 +124,11 @@ func compare(b *testing.B, name string, l load, current, released string) {
 }
 
 func BenchmarkCallRates(b *testing.B) {
-	source := fleettest.Checkout(b, withoutAdmission, service)
+	ours, theirs := filepath.Join(fleettest.Build(b, "./"+service), "service"), fleettest.Previous(b, service)
 
 	for size, flags := range map[int][]string{1: nil, 3: {"--production"}} {
 		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
-			current, released := form(b, fleettest.Root(b), size, flags...), form(b, source, size, flags...)
+			current, released := form(b, ours, size, flags...), form(b, theirs, size, flags...)
 
 			compare(b, "1000 sleepers", inProcess(0, 1000), current, released)
 			compare(b, "1 caller", inProcess(1, 0), current, released)

@@ -73,18 +73,18 @@ func (f failure) median(t *testing.T, version string, line []string) time.Durati
 	return (outages[(*kills-1)/2] + outages[*kills/2]) / 2
 }
 
-// TestOutages measures the outages of the baseline and the current version side by side, and those of a lost machine also
+// TestOutages measures the outages of the previous release and this version side by side, and those of a lost machine also
 // with the default --failover-after. It fails on a failed call or a lost write, never on a duration.
 //
 //nolint:tparallel // the measurement must not overlap another test
 func TestOutages(t *testing.T) {
 	for _, f := range failures {
-		former, usual := program(t, "baseline"), program(t, "current")
-
-		current := usual
+		var flags []string
 		if !f.restarts {
-			current = program(t, "current", short)
+			flags = []string{short}
 		}
+
+		former, current, usual := baseline(t, flags...), program(t, flags...), program(t)
 
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
@@ -108,11 +108,11 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// No call fails and no write is lost if some voters run a version that has neither --failover-after nor early elections.
+// No call fails and no write is lost if some voters run the previous release.
 //
 //nolint:tparallel // the measurement must not overlap another test
 func TestMixedVersions(t *testing.T) {
-	former, current := program(t, "baseline"), program(t, "current", short)
+	former, current := baseline(t, short), program(t, short)
 
 	for _, f := range failures {
 		for name, third := range map[string][]string{"one old voter": current, "two old voters": former} {

@@ -18,33 +18,32 @@ import (
 )
 
 const (
-	service  = "test/process/failover/service"
-	baseline = "d7f53097" // Segue 0.4.0
-	short    = "--failover-after=2s"
-	pause    = 50 * time.Millisecond // the mean time between two calls to a counter
+	service = "test/process/failover/service"
+	short   = "--failover-after=2s"
+	pause   = 50 * time.Millisecond // the mean time between two calls to a counter
 )
 
-var programs = flag.String("programs", "", "`directory` with the prebuilt programs current/service and baseline/service")
+var programs = flag.String("programs", "", "`directory` with the prebuilt program current/service")
 
 func TestMain(m *testing.M) { fleettest.Main(m, nil) }
 
-// program returns the command line of the service, built from the "current" or the "baseline" sources.
-func program(t *testing.T, version string, flags ...string) []string {
+// program returns the command line of the service.
+func program(t *testing.T, flags ...string) []string {
 	t.Helper()
 
-	dir := filepath.Join(*programs, version)
+	dir := filepath.Join(*programs, "current")
 	if *programs == "" {
-		dir = fleettest.Shared(t, version, func(dir string) {
-			source := fleettest.Root(t)
-			if version == "baseline" {
-				source = fleettest.Checkout(t, baseline, service)
-			}
-
-			fleettest.Run(t, fleet.Build(source, dir, "./"+service))
-		})
+		dir = fleettest.Shared(t, "current", func(dir string) { fleettest.Run(t, fleet.Build(fleettest.Root(t), dir, "./"+service)) })
 	}
 
 	return append([]string{filepath.Join(dir, "service")}, flags...)
+}
+
+// baseline is [program] for the previous release.
+func baseline(t *testing.T, flags ...string) []string {
+	t.Helper()
+
+	return append([]string{fleettest.Previous(t, service)}, flags...)
 }
 
 // A member is a node with a lock directory of its own.

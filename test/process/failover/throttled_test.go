@@ -46,7 +46,7 @@ func (m member) throttle(t *testing.T) string {
 
 // With the shortest failover time, nodes whose callers exhaust their CPU limits do not fail over.
 func TestThrottled(t *testing.T) {
-	line := program(t, "current", short)
+	line := program(t, short)
 	members := form(t, false, line, line, line)
 
 	var (

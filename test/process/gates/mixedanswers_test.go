@@ -15,19 +15,17 @@ import (
 	"github.com/segue-cluster/segue/test/canary"
 )
 
-// Segue 0.3.0 compares answers, but knows neither sampled turns nor replays that create a process.
-func TestAnswersAreComparedWithSegue030(t *testing.T) {
+// Each version compares its answers with those of the other.
+func TestAnswersAreComparedWithThePreviousRelease(t *testing.T) {
 	const service = "./test/process/gates/testdata/pure"
 
-	programs := map[string]string{"former": t.TempDir(), "current": t.TempDir()}
-	fleettest.Run(t, fleet.Build(fleettest.Checkout(t, fleettest.Released(t)[2], service), programs["former"], service))
-	fleettest.Run(t, fleet.Build(fleettest.Root(t), programs["current"], service))
+	programs := map[string]string{"former": fleettest.Previous(t, service), "current": filepath.Join(fleettest.Build(t, service), "pure")}
 
 	for from, to := range map[string]string{"former": "current", "current": "former"} {
 		t.Run(from+" to "+to, func(t *testing.T) {
 			c := canary.New(t)
-			for name, dir := range programs {
-				must(t, os.Symlink(filepath.Join(dir, "pure"), filepath.Join(c.Dir, name)))
+			for name, program := range programs {
+				must(t, os.Symlink(program, filepath.Join(c.Dir, name)))
 			}
 
 			c.Program = from

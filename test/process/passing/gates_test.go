@@ -106,7 +106,7 @@ func deployWebsite(t *testing.T, programs [2]string, refusals []int, env ...stri
 	return reports
 }
 
-func TestGatesBesideSegue050(t *testing.T) {
+func TestGatesBesidePrevious(t *testing.T) {
 	t.Parallel()
 
 	for direction, programs := range map[string][2]string{"upgrade": {released(t), current(t)}, "downgrade": {current(t), released(t)}} {

@@ -32,7 +32,7 @@ func onNew(t *testing.T, addr string) (served []int) {
 	return served
 }
 
-func TestClientsArePassedToAndFromSegue050(t *testing.T) {
+func TestClientsArePassedToAndFromPrevious(t *testing.T) {
 	t.Parallel()
 
 	for name, programs := range map[string][2]string{"upgrade": {released(t), current(t)}, "downgrade": {current(t), released(t)}} {
@@ -77,23 +77,18 @@ func TestClientsArePassedToAndFromSegue050(t *testing.T) {
 	}
 }
 
-// Segue 0.6.0 tries every 404 on the other release.
-func TestRefusalsStandBesideSegue060(t *testing.T) {
+// Only a missing asset is tried on the other release. A handler's refusal stands.
+func TestRefusalsStandBesidePrevious(t *testing.T) {
 	t.Parallel()
 
-	older := builtAt(t, fleettest.Released(t)[5])
-
-	for ours, programs := range map[string][2]string{newRelease: {older, current(t)}, oldRelease: {current(t), older}} {
-		t.Run("this version runs "+ours, func(t *testing.T) {
+	for name, programs := range map[string][2]string{"upgrade": {released(t), current(t)}, "downgrade": {current(t), released(t)}} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
 			for _, v := range startPair(t, fleettest.New(t), programs[0], programs[1], 50, 100).visitors(t) {
 				v.expect(t, "/only/"+v.other()+"/app.js", http.StatusOK, v.other())
 				v.expect(t, "/only/"+v.other()+"/42", http.StatusNotFound, v.release)
-
-				if v.release != ours {
-					v.expect(t, "/only/"+ours+"/42.js", http.StatusNotFound, v.release)
-				}
+				v.expect(t, "/only/"+v.other()+"/42.js", http.StatusNotFound, v.release)
 			}
 		})
 	}

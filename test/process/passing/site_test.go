@@ -31,19 +31,11 @@ func current(tb testing.TB) string {
 	return filepath.Join(fleettest.Shared(tb, "current", func(dir string) { fleettest.Run(tb, fleet.Build(fleettest.Root(tb), dir, service)) }), "service")
 }
 
-// released returns the service as built with Segue 0.5.0.
+// released returns the service of the previous release.
 func released(tb testing.TB) string {
 	tb.Helper()
 
-	return builtAt(tb, fleettest.Released(tb)[4])
-}
-
-func builtAt(tb testing.TB, commit string) string {
-	tb.Helper()
-
-	return filepath.Join(fleettest.Shared(tb, commit, func(dir string) {
-		fleettest.Run(tb, fleet.Build(fleettest.Checkout(tb, commit, service), dir, service))
-	}), "service")
+	return fleettest.Previous(tb, service)
 }
 
 // A pair is one node of each release.

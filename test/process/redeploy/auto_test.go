@@ -16,8 +16,8 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// The first release with automatic rollouts replaces nodes of the released Segue, whose leader
-// knows neither them nor hooks. Afterwards those nodes can still rejoin.
+// Nodes with automatic rollouts and hooks replace nodes of the previous release, whose leader is set to
+// neither. Afterwards those nodes can still rejoin.
 func TestAutomaticRolloutFromReleasedNodes(t *testing.T) {
 	t.Parallel()
 
@@ -30,7 +30,7 @@ func TestAutomaticRolloutFromReleasedNodes(t *testing.T) {
 	}))
 	defer hook.Close()
 
-	old, next := oldest(t).program(t, "1.0.0"), current.program(t, "1.0.1")
+	old, next := previous.program(t, "1.0.0"), current.program(t, "1.0.1")
 	d := deploy(t, old)
 	ds := openCampaigns(d, 200, "USD")
 

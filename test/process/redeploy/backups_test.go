@@ -11,39 +11,31 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// The first release that keeps backups takes one of the processes on released nodes, which keep none. The released
-// version later starts on the data directories that hold it.
+// Nodes that keep backups take one of the processes on nodes of the previous release, which are set to keep none. That
+// release later starts on the data directories that hold it.
 func TestRolloutFromReleasedNodesIsBackedUp(t *testing.T) {
 	t.Parallel()
 
-	forEach(t, released(t)[1:], func(t *testing.T, b build) {
-		t.Helper()
+	d := deploy(t, previous.program(t, "1.0.0"), "--durability", "sync")
+	ds := openCampaigns(d, 20, "USD")
 
-		d := deploy(t, b.program(t, "1.0.0"), "--durability", "sync")
-		ds := openCampaigns(d, 20, "USD")
+	d.env = []string{"SEGUE_BACKUP_KEEP=5"}
+	d.start(current.program(t, "1.0.1"), d.allocate(replicas))
 
-		d.env = []string{"SEGUE_BACKUP_KEEP=5"}
-		d.start(current.program(t, "1.0.1"), d.allocate(replicas))
+	rollout := d.rollOut("1.0.1", admin.Completed)
 
-		rollout := d.rollOut("1.0.1", admin.Completed)
+	ds.donateUnrecorded()
+	ds.restoreBefore(rollout, admin.TimersResume)
 
-		if b != released(t)[1] { // Segue 0.2.0 cannot restore into a running cluster
-			ds.donateUnrecorded()
-			ds.restoreBefore(rollout, admin.TimersResume) // released nodes know no other
-		}
+	d.stop(replicas)
+	ds.donateUnrecorded()
+	ds.restoreBefore(rollout, admin.TimersOriginal)
+	ds.audit()
 
-		d.stop(replicas)
-		ds.donateUnrecorded()
-		ds.restoreBefore(rollout, admin.TimersOriginal)
-		ds.audit()
+	old := previous.program(t, "1.0.1")
 
-		if builds := released(t); b == builds[len(builds)-1] {
-			old := b.program(t, "1.0.1")
-
-			d.killAndRestart([]string{old, old, old})
-			ds.audit()
-		}
-	})
+	d.killAndRestart([]string{old, old, old})
+	ds.audit()
 }
 
 // donateUnrecorded makes a donation to each campaign in dollars. The audit fails until a restore discards them.

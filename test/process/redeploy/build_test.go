@@ -13,52 +13,21 @@ import (
 
 const testdata = "./test/process/redeploy/testdata"
 
-// A build is the version of Segue that test programs are compiled with: a released commit, or current.
+// A build is the version of Segue that test programs are compiled with.
 type build string
 
-const current build = "current"
+const (
+	current  build = "current"
+	previous build = "previous" // the last entry of .ci/released
+)
 
 func TestMain(m *testing.M) { fleettest.Main(m, nil) }
-
-// released returns the released builds, oldest first.
-func released(t *testing.T) (builds []build) {
-	t.Helper()
-
-	for _, commit := range fleettest.Released(t) {
-		builds = append(builds, build(commit[:8]))
-	}
-
-	return builds
-}
-
-// oldest returns Segue 0.1.0. The later builds have stores and backups.
-func oldest(t *testing.T) build {
-	t.Helper()
-
-	return released(t)[0]
-}
-
-// forEach runs a parallel subtest for each build.
-func forEach(t *testing.T, builds []build, test func(t *testing.T, b build)) {
-	t.Helper()
-
-	if len(builds) == 0 {
-		t.Fatal(".ci/released has no commit for this test")
-	}
-
-	for _, b := range builds {
-		t.Run(string(b), func(t *testing.T) {
-			t.Parallel()
-			test(t, b)
-		})
-	}
-}
 
 // program returns the path of one release of the example.
 func (b build) program(t *testing.T, release string) string {
 	t.Helper()
 
-	return b.path(t, "v"+release)
+	return b.compile(t, "./examples/donation/v"+release)
 }
 
 // postgres returns the path of one release of the example with its state in PostgreSQL.
@@ -71,31 +40,23 @@ func (b build) postgres(t *testing.T, release string) string {
 	return link
 }
 
-// path returns the path of a program. All tests share one build of each.
+// path returns the path of a program in testdata.
 func (b build) path(t *testing.T, name string) string {
 	t.Helper()
 
-	dir := fleettest.Shared(t, string(b), func(dir string) {
-		source := fleettest.Root(t)
-		if b != current {
-			source = fleettest.Checkout(t, string(b), testdata)
-		}
+	return b.compile(t, testdata+"/"+name)
+}
 
-		packages := []string{"./examples/donation/v1.0.0", "./examples/donation/v1.0.1"}
-		if b != oldest(t) {
-			packages = append(packages, testdata+"/postgres")
-		}
+// compile returns the path of a package's program. All tests share one build of each.
+func (b build) compile(t *testing.T, pkg string) string {
+	t.Helper()
 
-		if b == oldest(t) || b == current {
-			packages = append(packages, testdata+"/zones")
-		}
+	if b == previous {
+		return fleettest.Previous(t, pkg)
+	}
 
-		if b == current {
-			packages = append(packages, testdata+"/flawed", testdata+"/configured")
-		}
-
-		fleettest.Run(t, fleet.Build(source, dir, packages...))
-	})
+	name := filepath.Base(pkg)
+	dir := fleettest.Shared(t, name, func(dir string) { fleettest.Run(t, fleet.Build(fleettest.Root(t), dir, pkg)) })
 
 	return filepath.Join(dir, name)
 }

@@ -2,6 +2,5 @@
 // with rollouts or as an orchestrator does: start a new node, wait until it is ready, and send SIGTERM to an old
 // one. It contains only tests, behind the build tag e2e. Some need PostgreSQL's server programs.
 //
-// The TestReleased tests also run programs built from the released commits named in
-// .ci/released, so they need the Git history.
+// Many also run the programs of the previous release, the last entry of .ci/released, so they need the Git history.
 package redeploy

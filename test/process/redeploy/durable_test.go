@@ -28,33 +28,29 @@ func postgres(dsn string) storage {
 	return storage{flags: []string{"--durability", "sync", "--database=" + dsn}, program: build.postgres}
 }
 
-// forEachStore runs a parallel subtest for each store of each released version that has stores.
-func forEachStore(t *testing.T, test func(t *testing.T, old build, s storage)) {
+// forEachStore runs a parallel subtest for each store.
+func forEachStore(t *testing.T, test func(t *testing.T, s storage)) {
 	t.Helper()
 
-	forEach(t, released(t)[1:], func(t *testing.T, old build) {
-		t.Helper()
-
-		t.Run("embedded", func(t *testing.T) {
-			t.Parallel()
-			test(t, old, embedded())
-		})
-		t.Run("PostgreSQL", func(t *testing.T) {
-			t.Parallel()
-			test(t, old, postgres(pgtest.Start(t).DSN))
-		})
+	t.Run("embedded", func(t *testing.T) {
+		t.Parallel()
+		test(t, embedded())
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		test(t, postgres(pgtest.Start(t).DSN))
 	})
 }
 
-// Durable nodes of a released Segue roll out to current ones under writes. The rollout is undone
+// Durable nodes of the previous release roll out to current ones under writes. The rollout is undone
 // in its bake period, repeated, and reversed after the old nodes have left.
 func TestReleasedDurableNodesRollOutAndBack(t *testing.T) {
 	t.Parallel()
 
-	forEachStore(t, func(t *testing.T, b build, s storage) {
+	forEachStore(t, func(t *testing.T, s storage) {
 		t.Helper()
 
-		old, next := s.program(b, t, "1.0.0"), s.program(current, t, "1.0.1")
+		old, next := s.program(previous, t, "1.0.0"), s.program(current, t, "1.0.1")
 		d := deploy(t, old, s.flags...)
 		ds := openCampaigns(d, 100, "USD")
 
@@ -81,15 +77,15 @@ func TestReleasedDurableNodesRollOutAndBack(t *testing.T) {
 	})
 }
 
-// What killed nodes of a released Segue leave in their stores opens whole in current ones, and
+// What killed nodes of the previous release leave in their stores opens whole in current ones, and
 // the reverse. One node stays on the old version at first, so that the cluster can return to it.
 func TestReleasedStoresOpen(t *testing.T) {
 	t.Parallel()
 
-	forEachStore(t, func(t *testing.T, b build, s storage) {
+	forEachStore(t, func(t *testing.T, s storage) {
 		t.Helper()
 
-		old, next := s.program(b, t, "1.0.1"), s.program(current, t, "1.0.1")
+		old, next := s.program(previous, t, "1.0.1"), s.program(current, t, "1.0.1")
 		d := deploy(t, old, s.flags...)
 		ds := openCampaigns(d, 100, "EUR")
 
@@ -123,28 +119,24 @@ func (d *deployment) awaitLogs() {
 	}
 }
 
-// A backup by a released Segue is restored whole, with its request IDs, into a newer release.
+// A backup by the previous release is restored whole, with its request IDs, into a newer release.
 func TestReleasedBackupsRestore(t *testing.T) {
 	t.Parallel()
 
-	forEach(t, released(t)[1:], func(t *testing.T, b build) {
-		t.Helper()
+	// Compiling between the writes and their retries could outlast the request IDs.
+	old, next := previous.program(t, "1.0.0"), current.program(t, "1.0.1")
+	ds := openCampaigns(deploy(t, old), 200, "USD")
 
-		// Compiling between the writes and their retries could outlast the request IDs.
-		old, next := b.program(t, "1.0.0"), current.program(t, "1.0.1")
-		ds := openCampaigns(deploy(t, old), 200, "USD")
+	var file bytes.Buffer
+	if _, err := ds.admin().Backup(t.Context(), &file, nil); err != nil {
+		t.Fatal(err)
+	}
 
-		var file bytes.Buffer
-		if _, err := ds.admin().Backup(t.Context(), &file, nil); err != nil {
-			t.Fatal(err)
-		}
+	ds.deployment = deploy(t, next, embedded().flags...)
+	if _, err := ds.admin().Restore(t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()), admin.RestoreOptions{}, nil); err != nil {
+		t.Fatal(err)
+	}
 
-		ds.deployment = deploy(t, next, embedded().flags...)
-		if _, err := ds.admin().Restore(t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()), admin.RestoreOptions{}, nil); err != nil {
-			t.Fatal(err)
-		}
-
-		ds.repeatLast()
-		ds.audit()
-	})
+	ds.repeatLast()
+	ds.audit()
 }

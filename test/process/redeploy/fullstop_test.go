@@ -18,8 +18,7 @@ func TestMirroredClusterRestartsOnTheLastRelease(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			builds := released(t)
-			old, next := builds[len(builds)-1].program(t, "1.0.1"), current.program(t, "1.0.1")
+			old, next := previous.program(t, "1.0.1"), current.program(t, "1.0.1")
 			d := deploy(t, next, append(flags, "--mirrors", "1")...)
 			ds := openCampaigns(d, 100, "EUR")
 

@@ -10,24 +10,24 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// A released node cannot observe, so every member enters Raft's configuration while one is present.
+// A node of the previous release joins as an observer too, and the cluster outlives its founding voters.
 func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	t.Parallel()
 
 	const observers = 2
 
-	program, old := current.program(t, "1.0.0"), oldest(t).program(t, "1.0.0")
+	program, old := current.program(t, "1.0.0"), previous.program(t, "1.0.0")
 	d := deploy(t, program)
 	ds := openCampaigns(d, 200, "USD")
 
-	wantServers := func(want int) {
+	wantServers := func() {
 		fleettest.Eventually(t, "the Raft configuration is complete", func() error {
 			raft, err := d.pods()[0].Admin.Raft(t.Context())
 			if err != nil {
 				return err
 			}
 
-			if len(raft.Servers) != want {
+			if want := replicas + voters.Standbys; len(raft.Servers) != want {
 				return fmt.Errorf("it has %d nodes, want %d", len(raft.Servers), want)
 			}
 
@@ -37,21 +37,13 @@ func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	}
 
 	d.start(program, d.allocate(voters.Standbys+observers))
-	wantServers(replicas + voters.Standbys)
+	wantServers()
 
 	stop := ds.write()
 	defer stop()
 
 	d.start(old, d.allocate(1))
-	wantServers(len(d.pods()))
-
-	d.mu.Lock()
-	last := len(d.serving) - 1
-	d.serving = append([]*pod{d.serving[last]}, d.serving[:last]...)
-	d.mu.Unlock()
-
-	d.stop(1)
-	wantServers(replicas + voters.Standbys)
+	wantServers()
 
 	d.stop(replicas) // the founding voters
 	d.status()

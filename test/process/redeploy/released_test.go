@@ -3,60 +3,79 @@
 package redeploy_test
 
 import (
-	"path/filepath"
-	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/admin"
 )
 
-// Nodes of a released Segue are replaced by current ones and back, under writes. Each
+// Under writes, a mirrored and durable cluster of the previous release rolls out to this version, undoes that, and rolls out
+// again. It then returns by replacing its nodes. This is the one test of mixed versions that is short enough for every push.
+func TestDeployFromPreviousAndBack(t *testing.T) {
+	t.Parallel()
+
+	old, next := previous.program(t, "1.0.0"), current.program(t, "1.0.1")
+	d := deploy(t, old, "--mirrors", "1", "--durability", "async")
+	ds := openCampaigns(d, 100, "USD")
+	d.awaitMirrors()
+
+	stop := ds.write()
+	defer stop()
+
+	d.start(next, d.allocate(replicas))
+	d.rollOut("1.0.1", admin.Baking)
+	ds.awaitDollars()
+	d.undo("1.0.0")
+	ds.awaitDollars()
+
+	d.rollOut("1.0.1", admin.Completed)
+	d.stop(replicas)
+	d.awaitMirrors()
+	ds.awaitDollars()
+
+	d.replace(old, 1, ds.awaitDollars)
+	d.awaitMirrors()
+	stop()
+	ds.audit()
+}
+
+// Nodes of the previous release are replaced by current ones and back, under writes. Each
 // version joins a cluster that the other one leads.
 func TestReleasedNodesShareACluster(t *testing.T) {
 	t.Parallel()
 
-	forEach(t, released(t), func(t *testing.T, b build) {
-		t.Helper()
+	old, next := previous.program(t, "1.0.0"), current.program(t, "1.0.1")
+	d := deploy(t, old)
+	ds := openCampaigns(d, 500, "USD")
 
-		old, next := b.program(t, "1.0.0"), current.program(t, "1.0.1")
-		d := deploy(t, old)
-		ds := openCampaigns(d, 500, "USD")
+	stop := ds.write()
+	defer stop()
 
-		stop := ds.write()
-		defer stop()
+	for _, program := range []string{next, old} {
+		d.replace(program, 1, ds.awaitDollars)
+	}
 
-		for _, program := range []string{next, old} {
-			d.replace(program, 1, ds.awaitDollars)
-		}
-
-		stop()
-		ds.audit()
-	})
+	stop()
+	ds.audit()
 }
 
-// The Raft directories and checkpoints of a released Segue open with nothing missing. Segue 0.1.0
-// refuses a directory with a current checkpoint, and opens it again once that was restored.
+// Each version opens the Raft directories and checkpoints of the other with nothing missing.
 func TestReleasedDataDirectoriesOpen(t *testing.T) {
 	t.Parallel()
 
 	for release, fifth := range map[string]string{"1.0.0": "USD", "1.0.1": "EUR"} {
 		t.Run("written by "+release, func(t *testing.T) {
 			t.Parallel()
-
-			forEach(t, released(t), func(t *testing.T, b build) {
-				t.Helper()
-				reopenDirectories(t, b, release, fifth)
-			})
+			reopenDirectories(t, release, fifth)
 		})
 	}
 }
 
-func reopenDirectories(t *testing.T, b build, release, fifth string) {
+func reopenDirectories(t *testing.T, release, fifth string) {
 	t.Helper()
 
 	// Compiling between the writes and their retries could outlast the request IDs.
-	old, next := b.program(t, "1.0.1"), current.program(t, "1.0.1")
-	d := deploy(t, b.program(t, release), "--checkpoint")
+	old, next := previous.program(t, "1.0.1"), current.program(t, "1.0.1")
+	d := deploy(t, previous.program(t, release), "--checkpoint")
 	ds := openCampaigns(d, 500, fifth)
 	before := d.status()
 
@@ -72,14 +91,7 @@ func reopenDirectories(t *testing.T, b build, release, fifth string) {
 	d.start(next, d.stop(replicas))
 	verify()
 
-	stopped := d.stop(replicas)
-	if b == oldest(t) {
-		for _, p := range stopped {
-			refuses(t, old, p)
-		}
-	}
-
-	d.start(next, stopped)
+	d.start(next, d.stop(replicas))
 	verify()
 
 	for range replicas {
@@ -88,22 +100,4 @@ func reopenDirectories(t *testing.T, b build, release, fifth string) {
 	}
 
 	verify()
-}
-
-// refuses requires a program to exit on the data directory of a stopped pod, unless the pod
-// stopped without shards.
-func refuses(t *testing.T, program string, p *pod) {
-	t.Helper()
-
-	if files, _ := filepath.Glob(filepath.Join(p.DataDir, "checkpoint")); len(files) == 0 {
-		return
-	}
-
-	p.flags = nil
-	p.run(t, program)
-
-	err := p.Wait(fleettest.Context(t, fleettest.Timeout), 1)
-	if err != nil || !strings.Contains(p.Log(), "it has format 2, this release reads 1") {
-		t.Fatalf("the released program on the current checkpoint of %s: %v, want a refusal", p.Name, err)
-	}
 }

@@ -17,14 +17,11 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/pgtest"
 )
 
-// ignoresDatabase is Segue 0.6.0, the last version that cannot be told to require a shared store.
-const ignoresDatabase build = "c5ac86af"
-
 // A service that was given a database, but never opened it, keeps every write on its way there. No data directory outlives its node.
 func TestIgnoredDatabaseIsAdopted(t *testing.T) {
 	t.Parallel()
 
-	old := ignoresDatabase.program(t, "1.0.0")
+	old := previous.program(t, "1.0.0")
 	unfixed, fixed := current.program(t, "1.0.0"), current.path(t, "configured")
 	dsn := pgtest.Start(t).DSN
 	d := deploy(t, old, "--production", "--checkpoint=false", "--durability=async", "--passivate-after=1s",
@@ -40,9 +37,6 @@ func TestIgnoredDatabaseIsAdopted(t *testing.T) {
 
 	stop := ds.write()
 	defer stop()
-
-	revise("chart", "1s")
-	d.replace(old, replicas, ds.awaitDollars)
 
 	for _, p := range d.pods() {
 		d.awaitOps(p, "/metrics", `(?m)^segue_passive_processes\S* [1-9]`)
@@ -76,12 +70,12 @@ func TestIgnoredDatabaseIsAdopted(t *testing.T) {
 	d.status()
 }
 
-// All nodes are lost, and a release that ignores the database forms a cluster with one that has it. A leader of Segue 0.6.0
-// gives shards to both, and the database must then be refused.
+// All nodes are lost, and a release that ignores the database forms a cluster with one that has it. Unless the latter
+// gets all shards, the database must be refused.
 func TestMixedFormationKeepsTheDatabase(t *testing.T) {
 	t.Parallel()
 
-	old, fixed := ignoresDatabase.program(t, "1.0.0"), current.path(t, "configured")
+	old, fixed := previous.program(t, "1.0.0"), current.path(t, "configured")
 	d := &deployment{t: t, fleet: fleettest.New(t), flags: []string{"--durability=sync"}, env: []string{"DATABASE_URL=" + pgtest.Start(t).DSN}}
 	d.start(fixed, d.allocate(replicas))
 

@@ -4,14 +4,10 @@ package redeploy_test
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
@@ -101,67 +97,33 @@ func (ds *donors) killOne() (lost, others []*workload.Campaign) {
 	return lost, others
 }
 
-// A node of Segue 0.2.0 can neither stage a lost process nor tell whether one is lost.
-func TestReleasedNodeRefusesAPartialRestore(t *testing.T) {
-	t.Parallel()
-
-	forEach(t, released(t)[1:2], func(t *testing.T, b build) {
-		t.Helper()
-
-		old, next := b.program(t, "1.0.0"), current.program(t, "1.0.0")
-		ds := openCampaigns(deploy(t, old), 5, "USD")
-		added := ds.allocate(1)
-		ds.start(next, added)
-
-		var file bytes.Buffer
-		if _, err := added[0].Admin.Backup(t.Context(), &file, nil); err != nil {
-			t.Fatal(err)
-		}
-
-		for p, text := range map[*pod]string{added[0]: "upgrade or stop it first", ds.pods()[0]: "unknown query parameter"} {
-			o := admin.RestoreOptions{Select: &admin.RestoreSelection{Kinds: []string{"campaign"}}}
-
-			_, err := p.Admin.Restore(t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()), o, nil)
-			if (!errors.Is(err, segue.ErrRefused) && !errors.Is(err, segue.ErrBadRequest)) || !strings.Contains(fmt.Sprint(err), text) {
-				t.Errorf("restore through %s: %v, want a refusal with %q", p.Name, err, text)
-			}
-		}
-
-		ds.audit()
-	})
-}
-
-// From Segue 0.3.0 on, either version restores processes that the other one owns.
+// Either version restores processes that the other one owns.
 func TestReleasedNodeTakesPartInAPartialRestore(t *testing.T) {
 	t.Parallel()
 
-	forEach(t, released(t)[2:], func(t *testing.T, b build) {
-		t.Helper()
+	old, next := previous.program(t, "1.0.0"), current.program(t, "1.0.0")
 
-		old, next := b.program(t, "1.0.0"), current.program(t, "1.0.0")
+	for _, programs := range [][2]string{{old, next}, {next, old}} {
+		ds := openCampaigns(deploy(t, programs[0]), 20, "USD")
+		ds.start(programs[1], ds.allocate(1))
 
-		for _, programs := range [][2]string{{old, next}, {next, old}} {
-			ds := openCampaigns(deploy(t, programs[0]), 20, "USD")
-			ds.start(programs[1], ds.allocate(1))
+		var file bytes.Buffer
 
-			var file bytes.Buffer
+		_, err := ds.admin().Backup(t.Context(), &file, nil)
+		fleettest.Must(t, err)
 
-			_, err := ds.admin().Backup(t.Context(), &file, nil)
-			fleettest.Must(t, err)
+		ds.donateUnrecorded()
 
-			ds.donateUnrecorded()
+		o := admin.RestoreOptions{Select: &admin.RestoreSelection{Kinds: []string{"campaign"}}}
 
-			o := admin.RestoreOptions{Select: &admin.RestoreSelection{Kinds: []string{"campaign"}}}
+		r, err := ds.admin().Restore(t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()), o, nil)
+		fleettest.Must(t, err)
 
-			r, err := ds.admin().Restore(t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()), o, nil)
-			fleettest.Must(t, err)
-
-			if got := r.Partial.Replaced.Count; got != uint64(len(ds.dollars)) {
-				t.Errorf("%d campaigns were replaced, want %d", got, len(ds.dollars))
-			}
-
-			ds.audit()
-			fleettest.Must(t, fleet.Kill(ds.pods()...))
+		if got := r.Partial.Replaced.Count; got != uint64(len(ds.dollars)) {
+			t.Errorf("%d campaigns were replaced, want %d", got, len(ds.dollars))
 		}
-	})
+
+		ds.audit()
+		fleettest.Must(t, fleet.Kill(ds.pods()...))
+	}
 }

@@ -13,19 +13,18 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// The released Segue reads the same instants from a current node's handoffs, calls
-// and replies, although it does not know zoned times.
+// Times keep their zones in checkpoints, and in the handoffs, calls and replies between the two versions.
 func TestReleasedNodesReadZonedTimes(t *testing.T) {
 	t.Parallel()
 
 	const at = "2026-03-06T21:00:00-05:00"
 
-	old, next := oldest(t).path(t, "zones"), current.path(t, "zones")
+	old, next := previous.path(t, "zones"), current.path(t, "zones")
 	d := deploy(t, next, "--checkpoint")
 
 	client := &http.Client{Timeout: fleettest.Timeout}
 
-	call := func(message string, zoned bool) {
+	call := func(message string) {
 		for _, p := range d.pods() {
 			for key := range 20 {
 				count, body := max(1, 50_000*(1-key)), "{}" // one state travels in chunks
@@ -47,7 +46,7 @@ func TestReleasedNodesReadZonedTimes(t *testing.T) {
 				}
 
 				for _, x := range []time.Time{got.First, got.Last} {
-					if s := x.Format(time.RFC3339); err != nil || got.Count != count || (s != at && (zoned || s != "2026-03-07T02:00:00Z")) {
+					if s := x.Format(time.RFC3339); err != nil || got.Count != count || s != at {
 						t.Fatalf("%s of diary %d = %v, %v, want %d entries at %s", message, key, got, err, count, at)
 					}
 				}
@@ -55,9 +54,9 @@ func TestReleasedNodesReadZonedTimes(t *testing.T) {
 		}
 	}
 
-	call("write", true)
+	call("write")
 	d.start(next, d.stop(replicas))
-	call("read", true)
-	d.replace(old, 1, func() { call("read", false); call("write", false) })
-	call("read", false)
+	call("read")
+	d.replace(old, 1, func() { call("read"); call("write") })
+	call("read")
 }

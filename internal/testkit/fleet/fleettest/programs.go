@@ -122,29 +122,32 @@ func Shared(tb testing.TB, name string, build func(dir string)) string {
 	return b.dir
 }
 
-// Released returns the released commits, oldest first.
-func Released(tb testing.TB) []string {
+// previous serializes the builds of [Previous], so that parallel tests compile a program once.
+var previous sync.Mutex
+
+// Previous returns the path of a program as the previous release has it, which is the last entry of .ci/released.
+// The package is named relative to the root of that release. All suites share one build, in dist/previous.
+func Previous(tb testing.TB, pkg string) string {
 	tb.Helper()
 
-	commits, err := os.ReadFile(filepath.Join(Root(tb), ".ci", "released"))
-	Must(tb, err)
+	previous.Lock()
+	defer previous.Unlock()
 
-	return strings.Fields(string(commits))
+	return runPrevious(tb, pkg)
 }
 
-// Checkout returns a temporary directory with the sources of a commit, except that the subdirectory named by
-// overlay is copied from the working tree. In a shallow clone, run "git fetch --unshallow" first.
-func Checkout(tb testing.TB, commit, overlay string) string {
+// PreviousSource returns the directory with the sources of the previous release. Tests must not change it.
+func PreviousSource(tb testing.TB) string {
 	tb.Helper()
 
-	root := Root(tb)
-	source := tb.TempDir()
-	archive := filepath.Join(tb.TempDir(), "source.tar")
+	return runPrevious(tb)
+}
 
-	Run(tb, fleet.Command{Dir: root, Args: []string{"git", "archive", "-o", archive, commit}})
-	Run(tb, fleet.Command{Dir: source, Args: []string{"tar", "-xf", archive}})
-	Must(tb, os.RemoveAll(filepath.Join(source, overlay)))
-	Must(tb, os.CopyFS(filepath.Join(source, overlay), os.DirFS(filepath.Join(root, overlay))))
+// runPrevious returns the path that the script .ci/previous prints last.
+func runPrevious(tb testing.TB, args ...string) string {
+	tb.Helper()
 
-	return source
+	out := strings.TrimSpace(Run(tb, fleet.Command{Args: append([]string{filepath.Join(Root(tb), ".ci", "previous")}, args...)}))
+
+	return out[strings.LastIndex(out, "\n")+1:]
 }

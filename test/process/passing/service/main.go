@@ -1,4 +1,4 @@
-// Program service is a web service, which also builds with Segue 0.5.0. Its variables are HTTP_ADDR, RELEASE and ROLE. The roles
+// Program service is a web service. Its variables are HTTP_ADDR, RELEASE and ROLE. The roles
 // "proxy" and "backend" serve the same routes without Segue, through one hop with TLS. The role "website" has routes for the gates.
 package main
 

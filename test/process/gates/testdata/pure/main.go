@@ -1,4 +1,4 @@
-// Program pure is a service whose writes the gate "answers" may run. It also compiles with Segue 0.3.0.
+// Program pure is a service whose writes the gate "answers" may run.
 package main
 
 import (

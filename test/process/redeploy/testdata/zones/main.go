@@ -1,4 +1,4 @@
-// Program zones has zoned times in its state, messages and replies. It builds with Segue 0.1.0 too.
+// Program zones has zoned times in its state, messages and replies.
 package main
 
 import (
