@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -40,12 +41,28 @@ func Read(t *ownership.Table) *Record {
 		}
 	}
 
-	if _, active := t.Active(); !active {
+	if ro, active := t.Active(); active {
+		r.beginAt(ro)
+	} else {
 		r.followBuild()
 		r.followService()
 	}
 
 	return r
+}
+
+// beginAt supplies what the record would have had before an active rollout, because Segue 0.6.0 and earlier stored none: the source
+// was approved, and the note of the build in service is no news. The order in which nodes restart must not decide that.
+func (r *Record) beginAt(ro *ownership.Rollout) {
+	if !r.Founded() {
+		r.approve(servedBefore(ro))
+	}
+
+	r.Build = cmp.Or(r.Build, notes.Build.Read(r.t).Value.Release())
+}
+
+func servedBefore(ro *ownership.Rollout) notes.Verdict {
+	return notes.Verdict{Release: ro.From, Why: fmt.Sprintf("it served before rollout %d", ro.Revision), Since: ro.Since}
 }
 
 func (r *Record) retried(v *notes.Verdict) bool {
@@ -114,7 +131,7 @@ func (r *Record) apply(ro *ownership.Rollout) {
 	r.Through = ro.Revision
 
 	if !r.onlyHeld(ro.From) {
-		r.approve(notes.Verdict{Release: ro.From, Why: fmt.Sprintf("it served before rollout %d", ro.Revision), Since: ro.Since})
+		r.approve(servedBefore(ro))
 	}
 
 	if ro.Phase != ownership.Completed {

@@ -215,3 +215,21 @@ func TestRecordOutlastsTheHistoryAndFitsItsNote(t *testing.T) {
 		t.Errorf("the record is %+v", record.Record)
 	}
 }
+
+// Segue 0.6.0 stored no record. Its cluster stops during a rollout, and both releases restart with automatic rollouts.
+func TestRecordOfAClusterThatWasStoredDuringARollout(t *testing.T) {
+	c := &cluster{Table: ownership.New()}
+	c.Shards = make([]ownership.Shard, 1)
+	write(c, notes.Build, "a").roll("a", "b", ownership.Gating, "").join("b").own().join("a")
+
+	if got := rights.Read(c.Table).Approved(); got != "a" {
+		t.Errorf("during the rollout, %q is approved; want its source", got)
+	}
+
+	c.amend(func(r *rights.Record) { r.Found("b", nil) })
+	c.Rollouts[0].Phase = ownership.Completed
+
+	if record := rights.Read(c.Table); record.Approved() != "b" || record.Recorded("b").Rollout != 1 {
+		t.Errorf("after the rollout, the verdicts are %+v; want its approval of b", record.Verdicts)
+	}
+}

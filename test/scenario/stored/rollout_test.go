@@ -63,22 +63,15 @@ func (f rolloutFormat) write(t *testing.T, c *testcluster.Cluster, path string) 
 }
 
 // check opens the file to take the rollout back, and again to complete it. The node that is left must have all state.
-// An automatic rollout is only taken back: if it completes after the restart, a second rollout sometimes follows.
 func (f rolloutFormat) check(t *testing.T, path string) {
 	t.Helper()
 
-	finishes := []func(*testing.T, *testcluster.Cluster, admin.Rollout, string){takeBackRollout}
-	if f.request != nil {
-		finishes = append(finishes, completeRollout)
-	}
-
-	for _, finish := range finishes {
+	for _, finish := range []func(*testing.T, *testcluster.Cluster, admin.Rollout, string){takeBackRollout, completeRollout} {
 		synctest.Test(t, func(t *testing.T) {
 			c := reopen(t)
 			root := unpack(t, path)
 			old := c.Launch(journalNode(f.base, root, "old", firstRelease))
 			c.Launch(journalNode(f.base, root, "new", secondRelease))
-			c.Advance(2 * time.Second) // both join
 
 			finish(t, c, awaitPhase(t, c, old, f.phase), path)
 			verifyTimers(t, c, c.Node(0), path)
