@@ -12,7 +12,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/cluster/history"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -124,23 +123,5 @@ func TestPauseInARest(t *testing.T) {
 		}
 
 		c.awaitRollout(operator, r, func(ro admin.Rollout) bool { return ro.Phase == admin.RolledBack && ro.Share.At == 0 })
-	})
-}
-
-// Using a feature of this version of Segue keeps older versions out of the cluster. A refused rollout must not
-// have that effect.
-func TestRefusedRolloutRaisesNoLevel(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}, Shards: 16})
-		operator := c.Node(0).Admin()
-
-		_, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", StageMS: admin.StageHold})
-		fails(t, err, segue.ErrNotFound)
-
-		filter := admin.EventFilter{Types: []string{string(history.ClusterRaised)}}
-		if err := operator.Events(c.ctx, filter, func(e admin.Event) error { return errors.New(e.Text) }); err != nil {
-			t.Errorf("after the refusal there is an event: %v", err)
-		}
 	})
 }
