@@ -43,6 +43,8 @@ type joiner struct {
 	probed    error // the mismatch of cookie or cluster name that the last probe of the seeds found, if any
 	seedProbe seedProbe
 
+	olderMember atomic.Pointer[segue.NodeName] // of a cluster that this run could not join; see [joiner.checkVersions]
+
 	witnesses atomic.Pointer[[]segue.NodeID] // nil until [joiner.readWitnesses] has run
 
 	whyMu sync.Mutex // guards the field below
@@ -187,8 +189,8 @@ func (j *joiner) form(ctx context.Context) error {
 	slices.SortFunc(ids, func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
 
 	switch {
-	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed): // more nodes would not help
-		return blocked
+	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed), errors.Is(blocked, ErrOlderVersion):
+		return blocked // more nodes would not help
 	case len(ids) < j.cfg.Expect:
 		return j.tooFew(ctx, len(ids))
 	case blocked != nil:

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
@@ -16,9 +15,9 @@ import (
 // previousVersion is the oldest version of Segue with which this one shares a cluster.
 const previousVersion = "0.7.0"
 
-// upgradeAdvice names the two ways from an older version of Segue to this one.
-const upgradeAdvice adviceError = "deploy Segue " + previousVersion + " first or, if the nodes have checkpoints or durability, " +
-	"stop all of them and start this version on the same data directories"
+// ErrOlderVersion is part of [Cluster.Waiting] while a node of an older version of Segue runs. It names the two ways to upgrade.
+const ErrOlderVersion adviceError = "deploy Segue " + previousVersion + " first or, if the state is on disks that outlast the nodes, " +
+	"stop all nodes, old and new, and start this version on the old data directories"
 
 // A protocolRange is the inclusive range of the protocol versions that a node speaks, and its version of Segue.
 type protocolRange struct {
@@ -50,7 +49,7 @@ func (c *Cluster) checkVersion(peer *transport.Intro) error {
 
 func olderError(name string) error {
 	return fmt.Errorf("%s runs a version of Segue before %s, which cannot share a cluster with Segue %s: %w",
-		name, previousVersion, segue.Version, upgradeAdvice)
+		name, previousVersion, segue.Version, ErrOlderVersion)
 }
 
 // olderPeers returns the live nodes in gossip that are known to run a version before [previousVersion].
@@ -71,11 +70,11 @@ func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) 
 	return members
 }
 
-// hearOlderMembers keeps the leader from suspending or fencing an older member that still runs. It cannot renew its
-// lease here, but its memory may hold the only copy of a shard.
+// hearOlderMembers keeps the leader from fencing an older host that still runs, because its memory may hold the only copy of a
+// shard. The host cannot renew its lease here, so it is suspended as in a partition, and gets no further shards or mirrors.
 func (c *Cluster) hearOlderMembers(t *ownership.Table) {
 	for _, m := range c.olderMembers(t) {
-		c.leases.Hear(&m, math.MaxInt64, c.cfg.Clock())
+		c.leases.Hear(&m, 0, c.cfg.Clock())
 	}
 }
 
@@ -102,7 +101,12 @@ func (j *joiner) checkVersions(ctx context.Context) error {
 
 	j.greetUnknownVersions(ctx)
 
-	if older := j.c.olderPeers(); len(older) > 0 {
+	older := j.c.olderPeers()
+	if i := slices.IndexFunc(older, inCluster); i >= 0 {
+		j.olderMember.Store(new(older[i].Name))
+	}
+
+	if len(older) > 0 {
 		return olderError(older[0].Name.String())
 	}
 

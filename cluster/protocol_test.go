@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 )
 
-const upgradeAdvice = "deploy Segue 0.7.0 first or, if the nodes have checkpoints or durability, " +
-	"stop all of them and start this version on the same data directories"
+const upgradeAdvice = "deploy Segue 0.7.0 first or, if the state is on disks that outlast the nodes, " +
+	"stop all nodes, old and new, and start this version on the old data directories"
 
 // A version is a released version of Segue, and the highest protocol that it speaks.
 type version struct {
@@ -112,12 +112,16 @@ func TestNoFormationBesideAnOlderNode(t *testing.T) {
 		founder := older.start(t, bed, cluster.Config{Keys: k, Expect: 1})
 		poll(t, "the older node has a lease", founder.Leased)
 
-		own := bed.start(t, cluster.Config{Keys: k, Expect: 1, Join: []string{founder.GossipAddr()}})
+		own := bed.start(t, cluster.Config{Keys: k, Expect: 1, Join: []string{founder.GossipAddr()}, IgnoreSilentSeeds: true})
 		own.waitsFor(t, founder)
 
 		if !own.Status().Virgin || !founder.Leased() {
 			t.Errorf("this version is in no cluster: %v; the older one has a lease: %v", own.Status().Virgin, founder.Leased())
 		}
+
+		founder.crash(t)
+		own.says(t, "not forming a cluster")
+		own.waitsFor(t, founder)
 	})
 }
 
@@ -160,8 +164,8 @@ func TestLeaderSparesAnOlderMember(t *testing.T) {
 		own := bed.start(t, voter)
 		own.waitsFor(t, host)
 
-		if m, _ := own.member(host.ID()); m.Inc != host.Inc() || m.Fenced || m.Suspended {
-			t.Fatalf("the leader records the running host as %+v", m)
+		if m, _ := own.member(host.ID()); m.Inc != host.Inc() || m.Fenced || !m.Suspended {
+			t.Fatalf("the leader records the running host as %+v, want it only suspended", m)
 		}
 
 		own.crash(t)

@@ -69,6 +69,10 @@ func (j *joiner) pendingSeeds() []gossip.PendingSeed {
 
 // mayForm returns nil if this node has ruled out that its seeds lead to an existing cluster.
 func (j *joiner) mayForm() error {
+	if name := j.olderMember.Load(); name != nil { // even if it has stopped since: the state is in its cluster
+		return fmt.Errorf("not forming a cluster: %w", olderError(name.String()))
+	}
+
 	pending := j.pendingSeeds()
 	if j.cfg.IgnoreSilentSeeds {
 		pending = slices.DeleteFunc(pending, func(s gossip.PendingSeed) bool { return s.Silent })

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/httpapi"
@@ -184,7 +185,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 }
 
 // awaitServing waits until this node can serve, or the older node has exited. Only then can a newer node take over from this one. A
-// node whose release has failed its checks lets other nodes go first, so that it blocks no fix.
+// node that has failed its checks, or cannot join the older one's version of Segue, lets other nodes go first, so that it blocks no fix.
 func (n *Node) awaitServing(ctx context.Context) error {
 	for failed := false; n.sockets.Older(); {
 		var profile ownership.Profile
@@ -196,7 +197,7 @@ func (n *Node) awaitServing(ctx context.Context) error {
 		failed = failed || unfit
 
 		switch {
-		case unfit:
+		case unfit, errors.Is(n.cluster.Waiting(), cluster.ErrOlderVersion):
 			if err := n.sockets.StandAside(ctx); err != nil && ctx.Err() == nil {
 				return err
 			}
