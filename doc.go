@@ -31,7 +31,7 @@
 //	otelsegue                  OpenTelemetry traces; a separate module
 //
 // Programs outside the cluster call processes with package client, and operate the cluster with
-// package admin. docs/reference/api.txt lists the supported names. It leaves out packages cluster
+// package admin. The file docs/reference/api.txt lists the supported names, without packages cluster
 // and handoff, which implement Segue, and names whose comment says "Unsupported". ARCHITECTURE.md
 // describes every package, and docs/README.md is the manual.
 //

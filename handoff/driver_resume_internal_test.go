@@ -196,7 +196,6 @@ func TestStreamIsNotResumed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in(t, nil, func(c *testCluster) {
-
 				var first net.Conn
 
 				c.nodes[nodeA].wrap = func(conn net.Conn) net.Conn {
@@ -233,7 +232,6 @@ func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in(t, blameless, func(c *testCluster) {
-
 				procs := addresses(20)
 				k := newClient(c, 1)
 				c.populate(k, procs)
@@ -263,7 +261,6 @@ func TestMoveToTheMirrorOutlastsBrokenConnections(t *testing.T) {
 
 func TestConnectionsThatCarryNothingEndAMirrorAtLast(t *testing.T) {
 	in(t, blameless, func(c *testCluster) {
-
 		var first atomic.Pointer[net.Conn]
 
 		c.nodes[nodeA].wrap = func(conn net.Conn) net.Conn {

@@ -1,17 +1,8 @@
 package handoff
 
 import (
-	"time"
-
 	"github.com/segue-cluster/segue"
 )
-
-func exampleRequest() Request {
-	return Request{
-		Client: ClientID{ClientLane, 4}, N: 3, Base: 2, Age: int64(time.Second), Deadline: int64(time.Minute), Want: 1,
-		Body: Body{Name: "donate", Version: 1, Fingerprint: [8]byte{5}, Codec: CodecMsgpack, Bytes: []byte{0x80}},
-	}
-}
 
 func nodeName(x int) string { return [2]string{"A", "B"}[x] }
 

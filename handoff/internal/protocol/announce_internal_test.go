@@ -55,7 +55,7 @@ func (s *emptyShard) conclude(announcement Effects, done bool, want ...EffectKin
 	s.t.Helper()
 
 	s.Announced(announcement[0].Turn, done)
-	s.Replica.ResumeAnnounced(s.at, &out)
+	s.ResumeAnnounced(s.at, &out)
 
 	return s.expect(out, want...)
 }

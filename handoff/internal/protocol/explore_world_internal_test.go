@@ -322,7 +322,7 @@ func cloneReplica(r *Replica) *Replica {
 
 	for _, p := range r.procs {
 		q := *p
-		q.table = record.Table(cloneTable(p.table))
+		q.table = cloneTable(p.table)
 		q.queue = cloneCalls(p.queue)
 		q.sent = cloneCalls(p.sent)
 		if p.stored != nil {

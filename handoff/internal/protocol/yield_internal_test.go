@@ -8,7 +8,7 @@ func (s *emptyShard) yield(run Effect, awaited bool) {
 
 	var out Effects
 
-	if got := s.Replica.Yield(run.Process, run.Turn, s.at, &out); got != awaited {
+	if got := s.Yield(run.Process, run.Turn, s.at, &out); got != awaited {
 		s.t.Errorf("().Yield() = %v, want %v", got, awaited)
 	}
 
@@ -35,14 +35,14 @@ func TestYieldedTimerKeepsItsPlace(t *testing.T) {
 	s.Fire(run.Process, "second", s.at, &second)
 	s.expect(second)
 
-	if busy := s.Replica.RunningTurns(0, 0); len(busy) > 0 {
+	if busy := s.RunningTurns(0, 0); len(busy) > 0 {
 		t.Errorf("running turns %v, want none", busy)
 	}
 
 	s.yield(s.write("a", EffectRun)[0], true)
 	s.Leased(s.at, &proceeded)
 	s.expect(proceeded)
-	s.Replica.Proceed(run.Process, s.at, &proceeded)
+	s.Proceed(run.Process, s.at, &proceeded)
 
 	run = s.expect(proceeded, EffectRun)[0]
 	for _, want := range []string{"first", "second"} {
@@ -73,6 +73,6 @@ func TestExpiredCallThatYieldedIsNotForwarded(t *testing.T) {
 	var out Effects
 
 	s.at.Now = 101
-	s.Replica.FlipAt(run.Process, s.at, &out)
+	s.FlipAt(run.Process, s.at, &out)
 	s.expect(out, EffectRefuse)
 }

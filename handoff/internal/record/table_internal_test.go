@@ -29,7 +29,7 @@ func entry(c ClientID, n uint64, at time.Duration, size int) Entry {
 // docs/internals/records.md: how a numbered request meets the table.
 func TestTableAdmits(t *testing.T) {
 	limits := Limits{}.WithDefaults()
-	table := Table(NewTable([]Entry{entry(lane(1), 5, 0, 0), entry(once(2), 1, 0, 0)}))
+	table := NewTable([]Entry{entry(lane(1), 5, 0, 0), entry(once(2), 1, 0, 0)})
 
 	for name, c := range map[string]struct {
 		r    Request

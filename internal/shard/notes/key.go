@@ -76,7 +76,7 @@ func (p PerIncarnation[V]) Of(inc segue.Incarnation) Key[V] {
 // All yields the readable notes of all incarnations, the most recently written first.
 func (p PerIncarnation[V]) All(t *ownership.Table) iter.Seq2[segue.Incarnation, V] {
 	return func(yield func(segue.Incarnation, V) bool) {
-		for i := len(t.Notes) - 1; i >= 0; i-- {
+		for i := len(t.Notes) - 1; i >= 0; i-- { //nolint:modernize // each importer would compile slices.Backward again
 			inc, ok := p.kind.spec.incarnation(t.Notes[i].Revision, t.Notes[i].Key)
 			if !ok {
 				continue

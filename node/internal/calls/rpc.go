@@ -15,7 +15,7 @@ func (s *Subsystem) ServeRPC(ctx context.Context, conn net.Conn, remote segue.No
 		ctx context.Context, t wire.FrameType, body []byte, reply func(wire.FrameType, []byte),
 	) {
 		if t == wire.Call {
-			s.Router.ServeCall(ctx, remote, body, reply)
+			s.Router.ServeCall(ctx, body, reply)
 
 			return
 		}

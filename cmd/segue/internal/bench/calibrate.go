@@ -35,7 +35,7 @@ func (b *bench) calibrate(ctx context.Context) error {
 		of   string
 	}{
 		{"machine.msgpack.encode", func() error { _, err := p.encode(one); return err }, "carts, with the plain msgpack library"},
-		{"machine.msgpack.decode", func() error { r.Reset(plain); _, err := d.decode(); return err }, "carts, with the plain " +
+		{"machine.msgpack.decode", func() error { r.Reset(plain); return d.decode() }, "carts, with the plain " +
 			"msgpack library"},
 		{"codec.encode", func() error { _, err := wire.Marshal(one); return err }, "carts, with Segue's codec"},
 		{"codec.decode", func() error { return wire.Unmarshal(own, new([]cartV1), wire.StateLimits()) }, "carts, with Segue's codec"},

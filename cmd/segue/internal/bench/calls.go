@@ -100,7 +100,7 @@ func (b *bench) redisReads(ctx context.Context, g *fleet.Group) error {
 	err = b.reads(ctx, "redis.map.get", func(_ context.Context, _, key int) error {
 		value, err := conn.ask("GET", redisKey(key))
 		if err == nil {
-			_, err = newPlainDecoder(bytes.NewReader(value)).decode()
+			err = newPlainDecoder(bytes.NewReader(value)).decode()
 		}
 
 		return err

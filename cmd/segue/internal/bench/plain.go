@@ -39,11 +39,10 @@ type plainDecoder struct{ dec *msgpack.Decoder }
 
 func newPlainDecoder(r io.Reader) plainDecoder { return plainDecoder{msgpack.NewDecoder(r)} }
 
-func (p plainDecoder) decode() (*cartV1, error) {
-	r := new(cartV1)
-	if err := p.dec.Decode(r); err != nil {
-		return nil, fmt.Errorf("decode: %w", err)
+func (p plainDecoder) decode() error {
+	if err := p.dec.Decode(new(cartV1)); err != nil {
+		return fmt.Errorf("decode: %w", err)
 	}
 
-	return r, nil
+	return nil
 }

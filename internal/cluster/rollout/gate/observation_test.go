@@ -16,16 +16,16 @@ func TestContentionIsRecent(t *testing.T) {
 	busy := gate.Turns{Took: []uint64{1000}, Waits: turns(0, map[int]uint64{1: 480, ms8: 20}).Took}
 	calm := gate.Turns{Took: []uint64{1000}, Waits: turns(0, map[int]uint64{1: 500}).Took}
 
-	for want, samples := range map[time.Duration][]gate.Turns{
-		2 * time.Microsecond << ms8: {busy, calm},
-		2 * time.Microsecond << 1:   append([]gate.Turns{busy}, slices.Repeat([]gate.Turns{calm}, 20)...),
+	for bucket, samples := range map[int][]gate.Turns{
+		ms8: {busy, calm},
+		1:   append([]gate.Turns{busy}, slices.Repeat([]gate.Turns{calm}, 20)...),
 	} {
 		var o gate.Observation
 		for _, s := range samples {
 			o.Advance(o.Old, o.New.Plus(s))
 		}
 
-		if got := o.Contention(0.999); got != want {
+		if got, want := o.Contention(0.999), 2*time.Microsecond<<bucket; got != want {
 			t.Errorf("after %d samples, contention explains %v, want %v", len(samples), got, want)
 		}
 	}

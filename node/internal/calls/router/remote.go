@@ -71,7 +71,7 @@ const catchUpTimeout = time.Second
 
 // ServeCall answers a CALL of another node. It runs on the goroutine that reads
 // the connection.
-func (rt *Router) ServeCall(ctx context.Context, from segue.NodeID, payload []byte, reply func(wire.FrameType, []byte)) {
+func (rt *Router) ServeCall(ctx context.Context, payload []byte, reply func(wire.FrameType, []byte)) {
 	e := rt.envelope()
 	defer rt.releaseEnvelope(e)
 
@@ -110,16 +110,16 @@ func (rt *Router) ServeCall(ctx context.Context, from segue.NodeID, payload []by
 
 	if route, _ := rt.Cluster.Route(shard, addr); route.Epoch < c.Epoch {
 		late := *c
-		rt.Background.Go(func() { rt.serveLate(ctx, from, shard, &late, reply) })
+		rt.Background.Go(func() { rt.serveLate(ctx, shard, &late, reply) })
 
 		return
 	}
 
-	rt.serveNow(from, shard, addr, c, reply)
+	rt.serveNow(shard, addr, c, reply)
 }
 
 // serveLate serves a call once this node has reached the caller's epoch, or after catchUpTimeout.
-func (rt *Router) serveLate(ctx context.Context, from segue.NodeID, shard segue.ShardID, c *callBody, reply func(wire.FrameType, []byte)) {
+func (rt *Router) serveLate(ctx context.Context, shard segue.ShardID, c *callBody, reply func(wire.FrameType, []byte)) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 
@@ -140,10 +140,10 @@ func (rt *Router) serveLate(ctx context.Context, from segue.NodeID, shard segue.
 		break
 	}
 
-	rt.serveNow(from, shard, addr, c, reply)
+	rt.serveNow(shard, addr, c, reply)
 }
 
-func (rt *Router) serveNow(from segue.NodeID, shard segue.ShardID, addr segue.Address, c *callBody, reply func(wire.FrameType, []byte)) {
+func (rt *Router) serveNow(shard segue.ShardID, addr segue.Address, c *callBody, reply func(wire.FrameType, []byte)) {
 	t := rt.Pending.Add(shard, nil, func(o *pending.Outcome) {
 		if !o.Redirect {
 			rt.sendReply(reply, replyBody{Reply: o.Reply, Token: o.Token, Refusal: o.Refusal, Detail: o.Detail, Owner: o.Owner})
