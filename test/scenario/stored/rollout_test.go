@@ -103,6 +103,7 @@ func takeBackRollout(t *testing.T, c *testcluster.Cluster, r admin.Rollout, path
 
 	old, next := c.Node(0), c.Node(1)
 
+	c.WaitReady(old) // otherwise there is no node to roll back to
 	c.Eventually(func() error {
 		_, err := old.Admin().AbortRollout(t.Context(), r.Revision, admin.AbortRequest{})
 
