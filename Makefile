@@ -25,7 +25,7 @@ RUN  ?= .
 SKIP ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The packages with tests behind the tag "scenarios": those that test whole clusters, and the components.
 SIMULATED ?= ./test/scenario/service ./test/scenario/rollout ./test/scenario/storage ./test/search/...
-SCENARIOS ?= $(SIMULATED) ./node ./node/internal/core/memlimit ./node/internal/operate/archive ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cluster/internal/succession ./cmd/segue/internal/cli
+SCENARIOS ?= $(SIMULATED) ./test/scenario/stored ./node ./node/internal/core/memlimit ./node/internal/operate/archive ./node/internal/operate/backup ./node/internal/storage/retain ./handoff/internal/protocol ./cluster ./cluster/internal/succession ./cmd/segue/internal/cli
 TIMEOUT   ?= 30m
 # The tests of "make explore", "make powerloss" and "make endurance".
 SEARCHES  ?= TestExploreLarge

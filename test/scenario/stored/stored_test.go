@@ -3,7 +3,6 @@ package stored_test
 import (
 	"archive/zip"
 	"bytes"
-	"cmp"
 	"errors"
 	"flag"
 	"os"
@@ -62,21 +61,6 @@ func TestReleasedFilesOpen(t *testing.T) {
 
 	for _, f := range formats {
 		forEachReleased(t, f.file, f.since, f.check)
-	}
-}
-
-func TestCurrentFilesOpen(t *testing.T) {
-	t.Parallel()
-
-	for _, f := range formats {
-		t.Run(f.file, func(t *testing.T) {
-			t.Parallel()
-
-			path := filepath.Join(cmp.Or(*keep, t.TempDir()), f.file)
-
-			synctest.Test(t, func(t *testing.T) { f.write(t, testcluster.New(t, testcluster.Config{}), path) })
-			f.check(t, path)
-		})
 	}
 }
 

@@ -17,7 +17,7 @@ mkdir -p "$source/test/scenario/stored" "$source/fixtures" "$fixtures"
 cp "$package"/*.go "$source/test/scenario/stored"
 rm "$source/test/scenario/stored/released_test.go"
 
-go -C "$source" test -tags postgres -count=1 -run Current ./test/scenario/stored -args -keep "$source/fixtures"
+go -C "$source" test -tags postgres,scenarios -count=1 -run Current ./test/scenario/stored -args -keep "$source/fixtures"
 git -C "$root" archive -o "$source/fixtures/locks.zip" "$commit" 'examples/donation/*state.lock' examples/donation/testdata
 
 for file in "$source"/fixtures/*; do
