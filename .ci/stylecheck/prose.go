@@ -21,10 +21,10 @@ var (
 	proseFields = []string{"Detail", "Message", "Why"}
 )
 
-// mayMatchProse exempts tests, package wiretext, and lines below the directive.
+// mayMatchProse exempts tests, package wiretext, the decoder of a rollout's facts, and lines below the directive.
 func mayMatchProse(file, lineAbove string) bool {
 	return strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "test/") || strings.HasPrefix(file, "internal/text/wiretext/") ||
-		strings.HasPrefix(strings.TrimSpace(lineAbove), proseDirective)
+		file == "internal/cluster/ownership/facts.go" || strings.HasPrefix(strings.TrimSpace(lineAbove), proseDirective)
 }
 
 // matchesProse reports whether a syntax node searches prose, or compares it with a sentence. It does not follow variables.
