@@ -183,7 +183,9 @@ func TestScriptGivesEachPackageToTheRaceDetectorOnce(t *testing.T) {
 	output, _ := m.run("bash", ".ci/run", "race-node", "race-subsystems", "race-internal", "race-others")
 
 	got := regexp.MustCompile(`m/\S+`).FindAllString(strings.Join(m.called("make race"), " "), -1)
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+
+	if !slices.Equal(got, want) {
 		t.Errorf("the packages are %q, want %q:\n%s", got, want, output)
 	}
 }

@@ -92,7 +92,8 @@ func suites(t *testing.T) (all []suite) {
 
 	for _, row := range regexp.MustCompile(`(?m)^([^#\s]+) +(\S+) +(\S+) *(\S*)(.*)$`).FindAllStringSubmatch(read(t, ".ci/suites"), -1) {
 		s := suite{name: row[1], group: row[2], check: row[4], paths: strings.Fields(row[5])}
-		if s.cost, _ = strconv.Atoi(row[3]); s.cost < 1 && s.check != "night" {
+		s.cost, _ = strconv.Atoi(row[3])
+		if s.cost < 1 && s.check != "night" {
 			t.Errorf(".ci/suites: %s has the cost %q, want a positive number", s.name, row[3])
 		}
 

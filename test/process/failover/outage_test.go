@@ -84,7 +84,8 @@ func TestOutages(t *testing.T) {
 			flags = []string{short}
 		}
 
-		former, current, usual := baseline(t, flags...), program(t, flags...), program(t)
+		former, current := baseline(t, flags...), program(t, flags...)
+		usual := program(t)
 
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()

@@ -200,7 +200,8 @@ func (rt *Router) callPeer(
 
 	var err error
 
-	if e.bytes, err = wire.AppendMarshal(e.bytes, &e.call); err != nil {
+	e.bytes, err = wire.AppendMarshal(e.bytes, &e.call)
+	if err != nil {
 		return fmt.Errorf("node %s: encode call: %w", owner, err)
 	}
 
