@@ -55,7 +55,7 @@ const (
 	firstRelease  = "1.0.0"
 	secondRelease = "1.0.1" // has journalV2
 
-	// withoutZones is Segue 0.1.0, which stored all times in UTC.
+	// The commit withoutZones is Segue 0.1.0, which stored all times in UTC.
 	withoutZones = "688002c9"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// This file has the tests that write nothing. write.sh leaves it out, so it may import packages that a release lacks.
+// This file has the tests that write nothing. The script write.sh leaves it out, so it may import packages that a release lacks.
 
 func TestReleasesHaveDumps(t *testing.T) {
 	t.Parallel()
