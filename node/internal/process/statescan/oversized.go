@@ -126,16 +126,21 @@ func estimateIdle(p *host.Entry) stateSize {
 // A stateSize is a quick estimate of a process's record.
 type stateSize struct {
 	Bytes  int  // estimated size; excludes containers if the state is decoded
+	Long   bool // the state's type allows a cycle, and a long collection may hide one from the samples
 	Cyclic bool // a cycle was found within the first sizeSamples values of the state
 }
 
 // suspicious reports whether the process needs an exact measurement.
-func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Cyclic }
+func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Long || w.Cyclic }
 
 func estimateSize(p *host.Entry) (w stateSize) {
 	if p.State != nil {
 		w.Bytes = wire.Weigh(p.State, sizeSamples)
-		w.Cyclic = wire.Recursive(reflect.TypeOf(p.State)) && wire.ClassOf(p.CheckState(sizeSamples)) == wire.Depth
+
+		if wire.Recursive(reflect.TypeOf(p.State)) {
+			w.Long = w.Bytes > wire.DefaultElements // each element takes at least a byte
+			w.Cyclic = wire.ClassOf(p.CheckState(sizeSamples)) == wire.Depth
+		}
 
 		return w
 	}
