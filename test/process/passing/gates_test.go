@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -130,7 +131,7 @@ func TestGatesBesidePrevious(t *testing.T) {
 					}
 
 					if tt.why == "" {
-						checkItems(t, ro.Measurements.Routes)
+						checkItems(t, ro.Measurements.Routes, tt.refusals)
 					}
 				}
 			})
@@ -138,8 +139,9 @@ func TestGatesBesidePrevious(t *testing.T) {
 	}
 }
 
-// checkItems requires that no count of the other version was taken for another.
-func checkItems(t *testing.T, routes []admin.RouteComparison) {
+// checkItems requires that no count of the other version was taken for another. Each visit asks for the item once, and once
+// more for each refusal.
+func checkItems(t *testing.T, routes []admin.RouteComparison, refusals []int) {
 	t.Helper()
 
 	i := slices.IndexFunc(routes, func(r admin.RouteComparison) bool { return r.Pattern == itemRoute })
@@ -147,9 +149,23 @@ func checkItems(t *testing.T, routes []admin.RouteComparison) {
 		t.Fatalf("the routes are %+v", routes)
 	}
 
+	var failed, rejected float64 // the expected shares
+
+	for _, status := range refusals {
+		if status >= http.StatusInternalServerError {
+			failed += 1 / float64(1+len(refusals))
+		} else {
+			rejected += 1 / float64(1+len(refusals))
+		}
+	}
+
 	for _, s := range []admin.RouteStats{routes[i].Old, routes[i].New} {
-		if s.Requests == 0 || s.Failed+s.Rejected+s.Unusual > 0 || s.P90MS < 30 {
-			t.Errorf("got %+v, want only successes of at least 30 ms", routes[i])
+		near := func(count uint64, share float64) bool {
+			return math.Abs(float64(count)/float64(s.Requests)-share) <= share/10
+		}
+
+		if !near(s.Failed, failed) || !near(s.Rejected, rejected) || s.Unusual > 0 || s.P90MS < 30 {
+			t.Errorf("got %+v, want the shares %.2f failed and %.2f rejected, and successes of at least 30 ms", routes[i], failed, rejected)
 		}
 	}
 }
