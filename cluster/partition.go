@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
 // handOverEvery is the interval between a partially partitioned leader's attempts to transfer leadership.
@@ -220,7 +222,7 @@ func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 		})
 	}
 
-	if !sick && c.raft.Connects(ctx, c.id) {
+	if !sick && c.connects(ctx, c.id) {
 		return false
 	}
 
@@ -242,7 +244,15 @@ var opConnects = op[struct{}, connectsBody]{code: codeConnects, decode: ignoreBo
 
 // serveConnects handles opConnects.
 func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*connectsBody, error) {
-	return &connectsBody{Quorum: c.raft.Connects(ctx, leader)}, nil
+	return &connectsBody{Quorum: c.connects(ctx, leader)}, nil
+}
+
+// connects reports whether this node reaches a quorum of voters without another one. It does not use [branch.dialRaft], which
+// refuses a peer with a longer log: that peer can win an election with this node's vote.
+func (c *Cluster) connects(ctx context.Context, without segue.NodeID) bool {
+	return c.raft.Connects(ctx, without, func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
+		return c.Dial(ctx, id, transport.Raft)
+	})
 }
 
 // handOver transfers leadership to the first of some voters that takes it.

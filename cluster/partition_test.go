@@ -122,6 +122,66 @@ func TestLeaderThatCannotConnectStepsDownOnlyForANodeThatCan(t *testing.T) {
 	}
 }
 
+// A selectiveHost opens no connection while closed is set. Its old ones to a peer carry only short messages while narrow says so.
+type selectiveHost struct {
+	*memnet.Host
+
+	closed atomic.Bool
+	narrow sync.Map // IP address -> *atomic.Bool
+}
+
+func (h *selectiveHost) narrowTowards(ip string) *atomic.Bool {
+	flag, _ := h.narrow.LoadOrStore(ip, new(atomic.Bool))
+
+	return flag.(*atomic.Bool)
+}
+
+func (h *selectiveHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if h.closed.Load() {
+		return nil, syscall.ETIMEDOUT
+	}
+
+	ip, _, _ := strings.Cut(addr, ":")
+
+	return faultyHost{h.Host, h.narrowTowards(ip)}.Dial(ctx, addr)
+}
+
+// The only voter that the leader can still ask lacks an entry. It may not campaign, but the other voter can win with its vote.
+func TestStrandedLeaderStepsDownOnTheWordOfALaggingVoter(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		bed, hosts := simulated(t), map[*memnet.Host]*selectiveHost{}
+		bed.wrap = func(h *memnet.Host) gossip.Network {
+			hosts[h] = &selectiveHost{Host: h}
+
+			return hosts[h]
+		}
+
+		cfg := cluster.Config{Keys: keys(t), Voters: 3}
+		nodes := bed.voters(t, cfg, cfg, cfg)
+		leader, lagging, current := nodes[0], nodes[1], nodes[2]
+
+		bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond })
+		time.Sleep(20 * time.Second) // heartbeats and entries overlap, so each gets a connection
+
+		hosts[leader.host].closed.Store(true)
+		hosts[leader.host].narrowTowards(lagging.host.IP()).Store(true)
+
+		if _, err := leader.Propose(t.Context(), ownership.Fence{Node: segue.NodeID{1}, Inc: 1, Reason: strings.Repeat("x", 1000)}); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(time.Second) // the current voter applies the entry
+		bed.network.Reject(leader.host, current.host)
+		time.Sleep(20 * time.Second) // covers the leader's decision and an election
+
+		if now := lagging.Status().Leader; now.IsZero() || now == leader.ID() {
+			t.Errorf("node %s leads; want another than node %s", now, leader.ID())
+		}
+	})
+}
+
 // A limitedHost can lose the ability to open connections, and that to send long messages, separately.
 type limitedHost struct {
 	*memnet.Host

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -207,15 +208,15 @@ func (r *Raft) abstains() bool {
 	return last != nil && time.Since(last.at) < abstainFor*r.cfg.Timing.Election
 }
 
-// Connects reports whether this node can open connections, within Raft's timeout, to enough voters for a quorum.
-// It counts itself, and no other node with the given ID.
-func (r *Raft) Connects(ctx context.Context, without segue.NodeID) bool {
+// Connects reports whether dial opens connections, within Raft's timeout, to enough voters for a quorum.
+// It counts this node, and no other node with the given ID.
+func (r *Raft) Connects(ctx context.Context, without segue.NodeID, dial func(context.Context, segue.NodeID) (net.Conn, error)) bool {
 	return quorumWhere(ctx, r.voters(), func(ctx context.Context, id segue.NodeID) bool {
 		if id == r.self || id == without {
 			return id == r.self
 		}
 
-		c, err := r.cfg.Dial(ctx, id)
+		c, err := dial(ctx, id)
 		if err == nil {
 			_ = c.Close()
 		}

@@ -65,10 +65,10 @@ func (c narrow) Write(b []byte) (int, error) {
 // Heartbeats can pass on an old connection while the leader fails to open one for its entries.
 func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		faults := map[segue.NodeID]*atomic.Bool{}
+		faults, configs := map[segue.NodeID]*atomic.Bool{}, map[segue.NodeID]*consensus.Config{}
 		peers := form(t, newNetwork(), 3, func(c *consensus.Config) {
 			fault, dial := new(atomic.Bool), c.Dial
-			faults[c.Store.Identity().Node] = fault
+			faults[c.Store.Identity().Node], configs[c.Store.Identity().Node] = fault, c
 
 			c.Dial = func(ctx context.Context, to segue.NodeID) (net.Conn, error) {
 				if fault.Load() {
@@ -93,7 +93,7 @@ func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 		}
 
 		for _, p := range peers {
-			if got := p.Connects(t.Context(), leader.ID()); got != (p != leader) {
+			if got := p.Connects(t.Context(), leader.ID(), configs[p.ID()].Dial); got != (p != leader) {
 				t.Errorf("node %s connects = %t, while node %s leads", p.ID(), got, leader.ID())
 			}
 		}
