@@ -21,7 +21,7 @@ const (
 	// with a store to hand their durable state to this node.
 	DurabilityOff Durability = "off"
 	// DurabilityAsync stores turns in the background. A crash loses at most the writes of the last
-	// [Config].AsyncBound, and the loss is reported.
+	// [Config].AsyncBound, and the loss is reported. While a shard lacks the mirror that its kind asks for, it acts as [DurabilitySync].
 	DurabilityAsync Durability = "async"
 	// DurabilitySync stores each turn before its reply, messages and watch events leave the node.
 	DurabilitySync Durability = "sync"

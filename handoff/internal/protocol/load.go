@@ -31,7 +31,7 @@ func (r *Replica) load(from view.Peer) {
 	r.admission.shut = true
 	r.disk.covered = summary{}
 	r.disk.complete = false
-	r.disk.unsynced = false
+	r.disk.lag = lagNone
 	r.write(Write{Op: WriteLoad, Turn: r.turns, From: from, Keep: r.apartProcesses(), wait: waitShard})
 }
 

@@ -114,7 +114,7 @@ func (r *Replica) Remark() bool {
 		}
 	}
 
-	if r.disk.unsynced {
+	if r.disk.lag != lagNone {
 		r.write(Write{Op: WriteUnsynced})
 	}
 

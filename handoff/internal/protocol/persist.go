@@ -48,6 +48,7 @@ func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() 
 
 // TakeWrites returns the writes of the last event. They are valid until the next one.
 func (r *Replica) TakeWrites() []Write {
+	r.catchUp()
 	r.cover()
 
 	writes := r.disk.writes
@@ -105,10 +106,8 @@ func (r *Replica) writeProcess(p *process, w Write) {
 		w.wait = waitProcess
 	}
 
-	// Writes of a quarantined process (Apart) are always synchronous. The marker that reveals lost async writes
-	// after a crash (see markUnsynced) is kept only by the owner of the home shard, which may be another node.
-	if r.durability(p) == Async && !r.cfg.Apart && !r.settled {
-		r.markUnsynced()
+	if r.mayLag(p) {
+		r.markUnsynced(p)
 		w.wait = waitLagging
 	}
 
@@ -122,23 +121,6 @@ func (c *storedCopy) withhold(w Write) {
 	}
 
 	insert(&c.withheld, w.Process, append(earlier, w))
-}
-
-// markUnsynced stores a marker before the shard's first asynchronous write. A load that finds the marker after a
-// crash reports that writes may be lost.
-func (r *Replica) markUnsynced() {
-	if r.disk.unsynced {
-		return
-	}
-
-	r.disk.unsynced = true
-
-	w := Write{Op: WriteUnsynced}
-	if r.disk.complete {
-		w.wait = waitShard
-	}
-
-	r.write(w)
 }
 
 // persistChange stores the version of p that a request produced, here or on another node.

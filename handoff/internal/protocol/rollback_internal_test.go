@@ -7,7 +7,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
 var (
@@ -78,7 +77,8 @@ func TestReloadReportsMissingAsyncWrites(t *testing.T) {
 	for _, level := range []Durability{Sync, Async} {
 		p := newPair(t)
 		r := p.source
-		r.cfg.Storage = &Storage{Shared: true, Durability: func(string) Durability { return level }, Stores: func(view.Peer) bool { return true }}
+		r.cfg.Storage = storageAt(level, false)
+		r.cfg.Storage.Shared = true
 		r.disk.complete = true
 		r.put(&process{addr: donor, mode: Local, ver: 3, exists: true, disk: dirty | unstorable})
 

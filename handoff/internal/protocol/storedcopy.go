@@ -27,9 +27,9 @@ type storedCopy struct {
 	former  view.Peer     // the previous owner
 	twin    view.Peer     // owner: see [Replica.trackTwin]
 	apart   segue.Address // the only process, if the shard is a quarantined one
+	lag     lag
 
 	complete    bool // the store has, or is about to get, [MarkerComplete]
-	unsynced    bool // the stored shard is marked as possibly lacking async writes, see [WriteUnsynced]
 	peerStores  bool // the other end of the session has the same type of store, embedded or shared
 	peerDiffers bool // the other end has a store of the other type
 
@@ -154,7 +154,7 @@ func (r *Replica) beginCopy() {
 
 func (r *Replica) clearCopy(proof disposal.Proof) {
 	r.disk.covered = summary{}
-	r.disk.complete, r.disk.unsynced = false, false
+	r.disk.complete, r.disk.lag = false, lagNone
 
 	switch addr := r.disk.apart; {
 	case !r.cfg.Apart:
@@ -215,7 +215,7 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 		r.dropAll(out)
 		r.loadProcess(r.disk.apart)
 	case r.disk.peerStores:
-		r.disk.complete, r.disk.unsynced = true, false
+		r.disk.complete, r.disk.lag = true, lagNone
 		r.write(Write{Op: WriteClaim, From: r.disk.former, wait: waitShard})
 
 		for _, p := range r.sorted() {
@@ -228,7 +228,7 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 			r.Settle()
 		}
 	default:
-		r.disk.complete, r.disk.unsynced = false, false
+		r.disk.complete, r.disk.lag = false, lagNone
 		r.write(Write{Op: WriteClaim, wait: waitShard})
 
 		if !r.cfg.Apart {
@@ -245,17 +245,5 @@ func (r *Replica) markAllDirty() {
 
 	for _, p := range r.procs {
 		r.markDirty(p)
-	}
-}
-
-// Settle is called when the node stops serving. It removes the stored marker of unsynced writes, so that the next
-// load reports no loss. A target or mirror does so too, since its copy may be the one that is resumed. Any further
-// writes, which a session may still cause, are synchronous.
-func (r *Replica) Settle() {
-	r.settled = true
-
-	if (r.Owns() || r.role.target() || r.role == Mirroring) && r.persists() && r.disk.complete && !r.cfg.Apart {
-		r.disk.unsynced = false
-		r.write(Write{Op: WriteSettled})
 	}
 }

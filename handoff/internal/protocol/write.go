@@ -16,7 +16,7 @@ type Durability uint8
 // The levels, from weakest to strongest. The numbers are part of the wire format.
 const (
 	Volatile Durability = iota // only the existence of a process is stored, so that its loss is reported
-	Async                      // replies wait only while the store lags by more than [Storage].Bound
+	Async                      // replies wait only while the store lags by more than [Storage].Bound, or a wanted mirror is missing
 	Sync                       // replies wait for the store
 )
 
@@ -28,6 +28,8 @@ type Storage struct {
 	Bound time.Duration
 	// Durability returns the level of a kind.
 	Durability func(kind string) Durability
+	// Mirrored reports whether a kind asks for a mirror. It is required if a kind is [Async].
+	Mirrored func(kind string) bool
 	// Stores reports whether a peer has the same type of store as this node, embedded or shared.
 	Stores func(peer view.Peer) bool
 	// Differs reports whether a peer has a store of the other type. It may be nil.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 // After a crash of all nodes, old and new processes serve without an operator, who is told of the possible loss.
@@ -39,6 +40,62 @@ func TestIdleProcessesSurviveAClusterCrash(t *testing.T) {
 			t.Errorf("the status is %s, %q, with the losses %+v; want a possible loss in each shard", status.Health, reasons, losses)
 		}
 	})
+}
+
+// A shard that lacks its mirror waits for the store, so the crash of its owner loses nothing and reports nothing.
+func TestUnmirroredAsyncWritesSurviveACrash(t *testing.T) {
+	t.Parallel()
+
+	for name, tc := range map[string]struct {
+		flags     string
+		hadMirror bool
+		loses     admin.Exposure
+	}{
+		"sole node":       {loses: admin.LosesNothing},
+		"last node":       {hadMirror: true, loses: admin.LosesNothing},
+		"without mirrors": {flags: " --mirrors 0", loses: admin.LosesRecentWrites},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := open(t, setup{machines: "a", flags: guideFlags + tc.flags, adjust: slowDisks()})
+
+				if tc.hadMirror {
+					cfg := s.configs[s.Node(0)]
+					cfg.Name, cfg.DataDir = "second", t.TempDir()
+					cfg.Expect = 0
+
+					second := s.launch(cfg)
+					s.Await("all shards have mirrors", func() bool { return s.status().Shards.Mirrored == 8 })
+					s.write()
+					s.MustStop(second)
+				}
+
+				s.crash(s.Node(0))
+
+				got := s.observe("cart")
+				losses, err := s.Node(0).Admin().Losses(t.Context())
+				must(t, err)
+
+				if got != tc.loses || (got == admin.LosesNothing) != (len(losses) == 0) {
+					t.Errorf("the crash lost %s, with the records %+v; want %s", got, losses, tc.loses)
+				}
+			})
+		})
+	}
+}
+
+// slowDisks gives each data directory a store that lags, and that a kill leaves without its unsynced writes.
+func slowDisks() func(*prodSite, *node.Config) {
+	disks := map[string]*memstore.Disk{}
+
+	return func(_ *prodSite, cfg *node.Config) {
+		if disks[cfg.DataDir] == nil {
+			disks[cfg.DataDir] = memstore.New(memstore.Config{})
+		}
+
+		cfg.Store = slowStore{disks[cfg.DataDir].Open()}
+	}
 }
 
 // The store of a deleted pod is deleted with it. The cluster must not wait for that store, because the mirrors have all the state.

@@ -25,6 +25,7 @@ func TestForecastComesTrue(t *testing.T) {
 		"one machine": {machines: "aaa", flags: "--production --durability sync"},
 		"no version":  {machines: "abc", flags: "--production", release: "0.0.0-devel"},
 		"one node":    {machines: "a", flags: "--production"},
+		"sole async":  {machines: "a", flags: guideFlags},
 		"opted out":   {machines: "abc", flags: "--production --rollout-bake 0", kinds: map[string][]node.KindOption{"cart": {node.Mirrors(0)}}},
 		"one durable": {machines: "abc", kinds: map[string][]node.KindOption{"cart": nil, "order": {node.Durable(node.DurabilitySync)}}},
 		"database":    {machines: "abc", flags: "--production --durability sync", shared: true},

@@ -17,14 +17,17 @@ import (
 
 // endanger notes that the machine's node has failed, and what the manual allows that to lose.
 func (w *world) endanger(m *machine) {
+	oldest := w.step.began.Add(-2 * node.DefaultAsyncBound) // the store may have failed since the step began
+
 	switch {
 	case w.Strict:
 	case m.release.storage == noStore:
 		w.oracle.excuse(time.Time{})
 	case w.Level == node.DurabilityAsync && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.release.storage == noStore }):
 		w.oracle.excuse(time.Time{})
+	case w.Mirrors && len(w.machines) == 1 && w.lastCompany.Before(oldest): // without their mirrors, replies wait for the store
 	case w.Level == node.DurabilityAsync:
-		w.oracle.excuse(w.step.began.Add(-2 * node.DefaultAsyncBound)) // the store may have failed since the step began
+		w.oracle.excuse(oldest)
 	}
 
 	// A node without durability commits a handoff before the target's store has the shard. What that node has

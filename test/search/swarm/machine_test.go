@@ -247,6 +247,10 @@ func (w *world) boot(m *machine) {
 
 // supervise notices exits and starts the nodes that should run.
 func (w *world) supervise() {
+	if len(w.machines) > 1 {
+		w.lastCompany = time.Now()
+	}
+
 	for _, m := range shuffled(w.jitter, w.machines) {
 		if m.run != nil && m.release.storage == noStore {
 			w.lastVolatile = time.Now()

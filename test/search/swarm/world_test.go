@@ -58,6 +58,7 @@ type world struct {
 	triggered chan func()                        // faults that a trigger has fired and that have yet to run; may be nil
 
 	lastVolatile time.Time // when a node without a store last ran
+	lastCompany  time.Time // when there was last a second machine, which could hold a mirror
 
 	journal  *journal
 	oracle   *oracle

@@ -262,6 +262,7 @@ func (p *placed) stored() result {
 		return lost("the state is only in memory", next)
 	case settings.StoreBehind:
 		return unknown("the store has lost writes, and is not repaired yet", "segue status")
+	case p.kind.Mirrored && p.Mirror == nil && p.cluster.candidate(p.Owner) == nil: // replies wait for the store instead
 	case p.kind.Durability == handoff.Async:
 		return result{admin.LosesRecentWrites, fmt.Sprintf("the store lags by up to %v", settings.AsyncBound), next}
 	}

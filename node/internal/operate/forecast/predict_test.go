@@ -39,7 +39,9 @@ func TestPredict(t *testing.T) {
 	t.Parallel()
 
 	mirrored, both := forecast.Kind{Mirrored: true}, forecast.Kind{Mirrored: true, Durability: handoff.Sync}
+	async := forecast.Kind{Mirrored: true, Durability: handoff.Async}
 	unchanged := func(*cluster) {}
+	soleNode := func(c *cluster) { c.Nodes, c.Shards[0].Mirror = c.Nodes[:1], nil }
 	ephemeral := func(c *cluster) {
 		for _, n := range c.Nodes {
 			n.Ephemeral = true
@@ -58,10 +60,11 @@ func TestPredict(t *testing.T) {
 		remedy string // part of the remedies
 	}{
 		"safe":              {both, unchanged, "nnnnn", ";;;;segue backup"},
-		"async":             {forecast.Kind{Mirrored: true, Durability: handoff.Async}, unchanged, "nnrrn", ";;--durability sync;--durability sync;"},
+		"async":             {async, unchanged, "nnrrn", ";;--durability sync;--durability sync;"},
+		"sole async":        {async, soleNode, "npnnn", "start a node"},
 		"unprotected":       {forecast.Kind{}, unchanged, "ppppn", "--mirrors 1;--mirrors 1;--durability sync;--durability async;"},
 		"set in code":       {forecast.Kind{MirrorsSet: true, DurabilitySet: true}, unchanged, "ppppn", "node.Mirrors(1);node.Durable("},
-		"sole node":         {forecast.Kind{}, func(c *cluster) { c.Nodes = c.Nodes[:1] }, "ppppn", "--durability sync;start a node"},
+		"sole node":         {forecast.Kind{}, soleNode, "ppppn", "--durability sync;start a node"},
 		"manual":            {mirrored, func(c *cluster) { c.Nodes[0].Protection.AutoRollout = false }, "nnppp", "--auto-rollout"},
 		"no bake":           {mirrored, func(c *cluster) { c.Nodes[0].Protection.Bakes = false }, "nnppp", "--rollout-bake"},
 		"empty":             {mirrored, func(c *cluster) { c.Shards[0].Mirror, c.Nodes[0].Protection.NeedMirror = nil, nil }, "nnppn", ""},

@@ -26,6 +26,7 @@ func (w *Writer) Storage() *handoff.Storage {
 	return &handoff.Storage{
 		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Images.Downgrades, Fetch: w.FetchPassive,
 		AdaptReplies: w.Images.AdaptStoredReplies, Covers: true, Verify: verify,
+		Mirrored: func(kind string) bool { return w.Kinds[kind].Mirrors > 0 },
 		Stores: func(peer handoff.Peer) bool {
 			p := w.Peers.of(peer.Node)
 
