@@ -45,13 +45,12 @@ func TestNodeWithAllFeaturesHasEveryDependency(t *testing.T) {
 	t.Parallel()
 
 	unset := []string{
-		"watch.Service.Changes",        // set when the node starts
-		"routestats.Stats.IsProbe",     // set by Serve
-		"shutdown.Drainer.Busy",        // set by Serve
-		"traffic.Receiver.Gateway",     // set when the node starts
-		"preflight.AnswersGuard.Check", // only without automatic rollouts
-		"durable.Policy.Passive",       // only with a shared store
-		"durable.Fitness.Missing",      // only without a required store
+		"watch.Service.Changes",    // set when the node starts
+		"routestats.Stats.IsProbe", // set by Serve
+		"shutdown.Drainer.Busy",    // set by Serve
+		"traffic.Receiver.Gateway", // set when the node starts
+		"durable.Policy.Passive",   // only with a shared store
+		"durable.Fitness.Missing",  // only without a required store
 	}
 
 	n, seen := newFullNode(t), map[reflect.Type]bool{}

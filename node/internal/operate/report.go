@@ -17,7 +17,7 @@ func (s *Subsystem) Profile() ownership.Profile {
 	p.LowMemory = len(c.Kinds.Kinds) > 0 && c.Memory.Headroom() != nil
 	p.MemoryPercent = int(c.Memory.Level() / 10 * 10) // rounded, because each change is sent to the leader
 	c.Readiness.Describe(&p)
-	s.below.Release.Guard.Describe(&p)
+	s.below.Release.Approval.Describe(&p)
 	stored.Describe(&p)
 	s.Plane.Witness.Describe(&p)
 

@@ -70,7 +70,6 @@ type Stored struct {
 type Subsystem struct {
 	Preflight *preflight.Checker
 	Compat    *preflight.Compatibility
-	Guard     *preflight.AnswersGuard
 	Approval  *approval.Guard
 	Order     *order.Planner
 	Gates     *gates.Evaluator
@@ -82,12 +81,12 @@ type Subsystem struct {
 	// Hijacked is set once the node serves HTTP.
 	Hijacked atomic.Pointer[hijack.Tracker]
 
-	checksAnswers bool
+	answers *preflight.AnswersCheck // nil without ChecksAnswers
 }
 
 // New builds the subsystem, and registers its requests and loops with c.
 func New(cfg *Config, c *core.Subsystem, p *process.Subsystem) *Subsystem {
-	s := &Subsystem{Routes: &routestats.Stats{IsSecondTry: link.IsSecondTry, ClientOf: traffic.ClientOf}, checksAnswers: cfg.ChecksAnswers}
+	s := &Subsystem{Routes: &routestats.Stats{IsSecondTry: link.IsSecondTry, ClientOf: traffic.ClientOf}}
 
 	s.Passed = &traffic.Receiver{Enabled: cfg.TakesTraffic, Accepted: func() error { return accepted(c) }}
 	s.Passed.Budget.Bytes = func() int { return traffic.BudgetUnder(c.Memory.Limit()) }
@@ -129,8 +128,8 @@ type Operator interface {
 func (s *Subsystem) Connect(operator Operator, explain func(reason string) string, fit func() error) {
 	s.Passed.Fit = fit
 
-	if s.checksAnswers {
-		s.Guard.Check = operator.CheckAnswers
+	if s.answers != nil {
+		s.answers.Evaluate = operator.CheckAnswers
 	}
 
 	if s.Rollouts != nil {
@@ -167,14 +166,6 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 		ColdStart: cfg.Stored.ColdStart,
 		Log:       c.Log,
 	}
-	s.Guard = &preflight.AnswersGuard{
-		Release:   c.Name.Release,
-		Cluster:   c.Cluster,
-		Host:      p.Host,
-		Readiness: c.Readiness,
-		Lifecycle: c.Lifecycle,
-		Log:       c.Log,
-	}
 
 	switch {
 	case cfg.Policy != nil:
@@ -199,15 +190,16 @@ func (s *Subsystem) addReadiness(cfg *Config, c *core.Subsystem, p *process.Subs
 			}
 		})
 	case cfg.ChecksAnswers:
-		s.Compat.Review = s.Guard.Review
+		s.answers = &preflight.AnswersCheck{Approval: s.Approval}
+		s.Compat.Review = s.answers.Review
+
+		c.AddLoop(s.answers.Run)
 	}
 
 	preflight.OpWaiver.HandleFrom(c.Mux, s.Compat.ServeWaiver)
 	preflight.OpStranded.Handle(c.Mux, s.Compat.ServeStranded)
 
 	c.AddTask("compatibility", s.Compat.Task(cfg.Stored.Checkpointed))
-	c.AddLoop(s.Guard.Run)
-	c.AddLoop(s.Guard.RunCheck)
 	c.AddLoop(s.Approval.RunTrial)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -245,6 +246,40 @@ func TestStoppedOldNodesLeaveNoWrongAnswers(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRejectedManualReleaseServesUnaffectedKinds(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		b := &bank{Cluster: seguetest.New(t), t: t, accounts: 1}
+		withTill := func(release string, accounts node.Kind) node.Config {
+			till := node.NewKind(schema.MustDefine[money]("till", 1), node.On("ring", ignore[money, ticket]))
+
+			return node.Config{Release: release, Kinds: []node.Kind{accounts, till}, Shards: 2}
+		}
+
+		b.old = b.Start(withTill("1.0.0", oldBank()))
+		b.call(0, open{0})
+		b.call(0, deposit{3})
+		wrong := b.Start(withTill("1.1.0", newBank("scale")))
+
+		if _, err := b.startGated("1.1.0"); !errors.Is(err, segue.ErrRefused) {
+			t.Fatalf("start = %v, want a refusal", err)
+		}
+
+		if err := b.Stop(b.old); err != nil {
+			t.Fatal(err)
+		}
+
+		if s, err := b.statement(wrong); err == nil || !strings.Contains(err.Error(), "failed the gate answers") {
+			t.Errorf("statement = %+v, %v; want an error that names the gate", s, err)
+		}
+
+		if _, err := node.Call[struct{}](t.Context(), wrong.Node, "till/1", ticket{}); err != nil {
+			t.Errorf("call to an unaffected kind: %v", err)
+		}
+	})
 }
 
 func TestAcceptanceReleasesWithheldCallsAndTimers(t *testing.T) {

@@ -231,10 +231,14 @@ func TestOnlyPureLoadersAreCompared(t *testing.T) {
 }
 
 // wideBank has more queries than a ledger can list.
-func wideBank(cents int64) node.Kind {
+func wideBank(cents int64) node.Kind { return wideBankOf(func() int64 { return cents }) }
+
+func wideBankOf(cents func() int64) node.Kind {
 	var queries []node.KindOption
 	for i := range 50 {
-		queries = append(queries, node.Query(fmt.Sprint("query", i), func(*node.Turn, *oldAccount, struct{}) (money, error) { return money{cents}, nil }))
+		queries = append(queries, node.Query(fmt.Sprint("query", i), func(*node.Turn, *oldAccount, struct{}) (money, error) {
+			return money{cents()}, nil
+		}))
 	}
 
 	return oldBank(queries...)
@@ -284,6 +288,34 @@ func TestAcceptanceCoversOnlyListedDifferences(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No log entry announces that a node without automatic rollouts has passed the comparison.
+func TestPassedComparisonEndsUnlistedDifferences(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		var cents atomic.Int64
+
+		b := openBank(t, 1, wideBank(1))
+		cfg := gated("1.1.0", wideBankOf(cents.Load))
+		cfg.AutoRollout = false
+		next := b.Launch(cfg)
+
+		if first := b.outcome(1).Ledger.Answers; first.OmittedUnexpected == 0 {
+			t.Fatalf("the ledger is %+v, want unlisted differences", first)
+		}
+
+		cents.Store(1)
+		b.accept()
+		b.WaitReady(next)
+
+		if err := b.Stop(b.old); err != nil {
+			t.Fatal(err)
+		}
+
+		b.checkAll(next)
+	})
 }
 
 func TestDroppedFieldsAreNotCompared(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/phrase"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // An Entry is the result, for one rollout, of the gate "answers", which compares the behavior of both releases.
@@ -190,6 +191,20 @@ type Rejection struct {
 	// [Entry.Shortened]. The comparison must run again to list them.
 	Unlisted bool
 	Panics   bool // so it cannot be accepted
+}
+
+// Explain says why a release may not serve, and what an operator can do.
+func (r *Rejection) Explain(release string) string {
+	remedy := fmt.Sprintf(`deploy another release, or accept the differences with "segue rollout accept %d"`, r.Revision)
+
+	if r.Panics {
+		remedy = "deploy a fixed release"
+	} else if r.Unlisted {
+		return fmt.Sprintf("release %s failed the gate answers with more differences than rollout %d lists; start another rollout "+
+			"to see them, or override the gate with \"segue allow-release\"", release, r.Revision)
+	}
+
+	return wire.Clip(fmt.Sprintf("release %s failed the gate answers; %s: %s", release, remedy, r.Summary), ownership.MaxTextLen)
 }
 
 // RejectionOf returns the rejection of a release. It ends when an operator has accepted all

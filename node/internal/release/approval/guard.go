@@ -22,9 +22,10 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/readiness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
+	"github.com/segue-cluster/segue/node/internal/release/answers"
 )
 
-// A Guard keeps a node from running anything while its release lacks the right.
+// A Guard keeps a node from running what its release has no right to run: anything, or the kinds that failed the gate "answers".
 type Guard struct {
 	Release   string
 	Automatic bool     // the node has automatic rollouts
@@ -36,15 +37,18 @@ type Guard struct {
 	Readiness *readiness.Latch
 	Log       *slog.Logger
 
-	withheld string // why the host runs nothing, "" if it may; owned by Follow
-	shards   atomic.Int64
-	outage   atomic.Pointer[outage]
-	trialMu  sync.Mutex // serializes followTrial
+	withheld  string // why the host runs nothing, "" if it may; owned by Follow
+	shards    atomic.Int64
+	outage    atomic.Pointer[outage]
+	rejection atomic.Pointer[answers.Rejection] // nil if there is none
+	passed    atomic.Bool
+	mu        sync.Mutex // serializes followTrial and followAnswers
 }
 
 // Follow applies the node's rights in a table. The data plane calls it before it acts on that table, from one goroutine at a time.
 func (g *Guard) Follow(t *ownership.Table) {
 	g.followTrial(t)
+	g.followAnswers(t)
 
 	self := t.Members[g.Cluster.ID()]
 	if g.Automatic != rights.Automatic(t, &self) || (!g.Automatic && !notes.Releases.Read(t).Found) {

@@ -31,8 +31,8 @@ func (g *Guard) RunTrial(ctx context.Context) {
 
 // followTrial tells the host whether its processes may return to another release.
 func (g *Guard) followTrial(t *ownership.Table) {
-	g.trialMu.Lock()
-	defer g.trialMu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 
 	former, revision := fallback(t, g.Release, g.Lifecycle.Time().UnixMilli())
 	if former == "" {
