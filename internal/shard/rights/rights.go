@@ -51,6 +51,8 @@ func (r *Record) verdictOf(m *ownership.Member) notes.Verdict {
 	switch {
 	case v.Standing == admin.Approved, uint64(m.Inc) <= v.Since:
 	case !Automatic(r.t, m) && r.t.Profiles[m.Node].Unproven():
+	// Kept for 0.7.0: it supersedes a stored approval while another release owns every shard, so nodes without automatic rollouts
+	// store none. This case can go only one release after they have begun to.
 	case !Automatic(r.t, m):
 		return notes.Verdict{Release: m.Release, Standing: admin.Approved, Why: "it needs no automatic rollout"}
 	case v.Lapses && !r.Deployed(m.Release) && !m.Draining,
