@@ -248,7 +248,7 @@ func TestLeaseAfterSuspend(t *testing.T) {
 	renew("it joined", 0, nil)
 	silence()
 
-	if !l.Expired(&m, l.now()) {
+	if l.Leased(&m, l.now()) {
 		t.Error("the lease has not ended")
 	}
 

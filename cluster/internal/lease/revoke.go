@@ -9,14 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
-// Expired reports whether a member's lease has expired. The member can still renew it.
-func (g *Grantor) Expired(m *ownership.Member, now int64) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	return g.expired(m, now)
-}
-
+// expired reports whether a member's lease has expired. The member can still renew it. The caller holds g.mu.
 func (g *Grantor) expired(m *ownership.Member, now int64) bool {
 	return g.leading && (g.recordOf(m, now).revoked || g.countedSilence(m, now) >= g.waitFor(m))
 }

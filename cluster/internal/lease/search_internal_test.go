@@ -194,7 +194,7 @@ var actions = []struct {
 	{"reset silence", func(w *world) { w.grantor.ResetSilence(w.leaderNow) }},
 	{"suspend", func(w *world) {
 		if w.flaw == suspendsOnExpiry {
-			w.propose(suspending, w.grantor.Expired(&w.member, w.leaderNow))
+			w.propose(suspending, w.grantor.expired(&w.member, w.leaderNow))
 		} else if !w.member.Suspended {
 			w.propose(suspending, w.grantor.RevokeToSuspend(&w.member, w.leaderNow))
 		}
