@@ -81,8 +81,9 @@ type Config struct {
 	// the admin API and dashboard. Admin may also be unix:///path. Default: not served.
 	Ops, Gateway, Admin string
 	// AdminToken and GatewayToken are the bearer tokens that clients must send. AdminToken
-	// is required unless Admin is a loopback address or a unix socket. During a rotation, these
-	// and AdminReadToken may hold two tokens, one on each line.
+	// is required unless Admin is a loopback address or a unix socket. Without a token, a loopback
+	// address serves only this user and root. During a rotation, these and AdminReadToken may
+	// hold two tokens, one on each line.
 	AdminToken, GatewayToken string
 	// AdminReadToken is a second token for Admin, which can neither change the cluster nor read
 	// process state. It requires AdminToken. Default: none.

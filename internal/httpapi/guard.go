@@ -147,7 +147,7 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	token := g.token.Load()
 	if token == nil {
-		return limits, nil
+		return limits, checkUser(r.Context())
 	}
 
 	given, found := bearerToken(r)

@@ -85,9 +85,11 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return base },
-		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ConnState:         g.note,
 		ErrorLog:          slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return withUserCheck(context.WithValue(ctx, connKey{}, c), ln, c)
+		},
 	}
 
 	c.Lobby.Guard(ctx, srv)

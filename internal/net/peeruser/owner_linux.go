@@ -1,0 +1,83 @@
+package peeruser
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+)
+
+// The messages of sock_diag(7): inet_diag_sockid, inet_diag_req_v2 and inet_diag_msg.
+type (
+	socketID struct {
+		FromPort, ToPort [2]byte
+		From, To         [16]byte
+		Interface        uint32
+		Cookie           uint64
+	}
+
+	request struct {
+		Header           unix.NlMsghdr
+		Family, Protocol uint8
+		_                [6]byte
+		ID               socketID
+	}
+
+	response struct {
+		Header     unix.NlMsghdr
+		Errno      int32 // negated; only if the header's type is NLMSG_ERROR
+		ID         socketID
+		_          [12]byte
+		UID, Inode uint32
+	}
+)
+
+// owner returns the user of the socket that is connected from one address to another. It costs one hash lookup in the
+// kernel, whereas /proc/net/tcp would list all sockets.
+func owner(from, to netip.AddrPort) (int, error) {
+	q := request{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, ID: socketID{Cookie: ^uint64(0)}} // any cookie
+	q.Header = unix.NlMsghdr{Len: uint32(binary.Size(q)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
+
+	if from.Addr().Is4() {
+		q.Family = unix.AF_INET
+	}
+
+	binary.BigEndian.PutUint16(q.ID.FromPort[:], from.Port())
+	binary.BigEndian.PutUint16(q.ID.ToPort[:], to.Port())
+	copy(q.ID.From[:], from.Addr().AsSlice())
+	copy(q.ID.To[:], to.Addr().AsSlice())
+
+	switch a, err := ask(&q); {
+	case err != nil:
+		return 0, fmt.Errorf("sock_diag: %w", err)
+	case a.Header.Type != unix.SOCK_DIAG_BY_FAMILY:
+		return 0, fmt.Errorf("%w (sock_diag: %w)", errNoSocket, unix.Errno(-a.Errno))
+	case a.Inode == 0 || a.ID.ToPort != q.ID.ToPort: // a closed socket is reported as root's, and a listener matches if nothing else does
+		return 0, errNoSocket
+	default:
+		return int(a.UID), nil
+	}
+}
+
+func ask(q *request) (a response, err error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return a, err
+	}
+	defer unix.Close(fd)
+
+	b, _ := binary.Append(nil, binary.NativeEndian, q) // cannot fail: the size is fixed
+	if _, err := unix.Write(fd, b); err != nil {
+		return a, err
+	}
+
+	b = make([]byte, binary.Size(a))
+
+	n, err := unix.Read(fd, b) // the kernel has answered during the write
+	if err == nil {
+		_, err = binary.Decode(b[:n], binary.NativeEndian, &a)
+	}
+
+	return a, err
+}
