@@ -59,11 +59,11 @@ func (n *Node) reload(ctx context.Context) {
 			continue
 		}
 
-		l.guard.SetLimited(l.limited)
-
-		if l.token != "" {
+		if l.token != "" { // first, so that a limited token that becomes the full one keeps its streams
 			l.guard.SetToken(l.token)
 		}
+
+		l.guard.SetLimited(l.limited)
 	}
 
 	if n.cfg.certificate != nil && c.certificate != nil {

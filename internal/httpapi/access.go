@@ -18,15 +18,18 @@ type LimitedToken struct {
 	Kinds []string
 }
 
+type tokenHash = [sha256.Size]byte
+
 // A grant is the form in which a [Guard] stores a token: its hash, and the kinds that it may reach.
 type grant struct {
-	hash  [sha256.Size]byte
+	hash  tokenHash
 	kinds []string
 }
 
 type grantKey struct{}
 
-// SetLimited replaces the limited tokens. They have no effect on a listener without a full token.
+// SetLimited replaces the limited tokens, and ends the open requests that they no longer allow. They have no effect on a
+// listener without a full token.
 func (g *Guard) SetLimited(tokens []LimitedToken) {
 	var grants []grant
 
@@ -35,6 +38,7 @@ func (g *Guard) SetLimited(tokens []LimitedToken) {
 	}
 
 	g.limited.Store(&grants)
+	g.reviewAll()
 }
 
 // grantsOf returns a grant for each line of t.Token, which holds several tokens during a rotation.
@@ -47,7 +51,7 @@ func grantsOf(t LimitedToken) (grants []grant) {
 }
 
 // grantFor returns the grant of the token with a hash, or nil.
-func grantFor(grants []grant, hash [sha256.Size]byte) *grant {
+func grantFor(grants []grant, hash tokenHash) *grant {
 	for i := range grants {
 		if subtle.ConstantTimeCompare(hash[:], grants[i].hash[:]) == 1 {
 			return &grants[i]

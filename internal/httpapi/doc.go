@@ -56,7 +56,8 @@
 //
 //   - Bodies, headers, query strings and the number of requests in flight are
 //     limited, and a body that stops coming in does not hold a connection.
-//   - With a token set, nothing is answered without it. Without one, a page in a
+//   - With a token set, nothing is answered without it, and its removal ends its streams.
+//   - Without one, a listener on loopback serves only the node's user and root. A page in a
 //     browser can use the admin API neither from another origin nor by binding
 //     its own name to the listener's address.
 //   - GET and HEAD change nothing.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/base/syncmap"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
@@ -62,6 +63,7 @@ type Guard struct {
 	cors         cors          // origins that are exempt from cross-origin protection
 	streamMethod string        // HTTP method of streaming requests, which have their own limit
 	inFlight     chan struct{} // semaphore with one element per non-streaming request
+	open         syncmap.Map   // its keys have the type *openRequest
 }
 
 func newGuard(o Options, next http.Handler) *Guard {
@@ -73,7 +75,7 @@ func newGuard(o Options, next http.Handler) *Guard {
 }
 
 // SetToken sets the token that requests must bear from now on, "" for none. If it has several
-// lines, each is accepted.
+// lines, each is accepted. Open requests that have lost their token end.
 func (g *Guard) SetToken(token string) {
 	if token == "" {
 		g.token.Store(nil)
@@ -82,6 +84,7 @@ func (g *Guard) SetToken(token string) {
 	}
 
 	g.token.Store(new(grantsOf(LimitedToken{Token: token})))
+	g.reviewAll()
 }
 
 // CheckHost makes a gateway without a token refuse host names, as the admin API does. Call it before serving.
@@ -109,7 +112,7 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if r.Method == g.streamMethod {
-		g.next.ServeHTTP(w, r)
+		g.serveRevocable(w, r)
 
 		return
 	}
@@ -123,7 +126,11 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	g.next.ServeHTTP(w, r)
+	if g.streamMethod == "" { // any request to the admin API may stream
+		g.serveRevocable(w, r)
+	} else {
+		g.next.ServeHTTP(w, r)
+	}
 }
 
 // refuse sends an error. It is a separate function to shrink the stack frame of ServeHTTP, which stays on the
@@ -142,23 +149,15 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	WriteProblem(w, p)
 }
 
-// authenticate checks the token of a request. It returns the restrictions of a [LimitedToken], or nil for full
-// access.
+// authenticate checks the token of a request, or its user if the listener has no token. It returns the restrictions of a
+// [LimitedToken], or nil for full access.
 func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	token := g.token.Load()
 	if token == nil {
 		return limits, checkUser(r.Context())
 	}
 
-	given, found := bearerToken(r)
-	wrong := "the bearer token is wrong"
-
-	if !found && g.forBrowsers(r) {
-		_, given, found = r.BasicAuth()
-		wrong = "wrong password: use this listener's token"
-	}
-
-	sum := sha256.Sum256([]byte(strings.TrimSpace(given)))
+	sum, found, wrong := g.tokenOf(r)
 
 	switch {
 	case !found && g.pages[r.URL.Path] != nil:
@@ -173,6 +172,19 @@ func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	}
 
 	return limits, err
+}
+
+// tokenOf returns the hash of a request's token, and the text for the case that it is wrong.
+func (g *Guard) tokenOf(r *http.Request) (sum tokenHash, found bool, wrong string) {
+	given, found := bearerToken(r)
+	wrong = "the bearer token is wrong"
+
+	if !found && g.forBrowsers(r) {
+		_, given, found = r.BasicAuth()
+		wrong = "wrong password: use this listener's token"
+	}
+
+	return sha256.Sum256([]byte(strings.TrimSpace(given))), found, wrong
 }
 
 // bearerToken accepts the scheme in any letter case, as RFC 9110 requires.
