@@ -1,6 +1,8 @@
 package segue
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +26,9 @@ type ApplicationError struct {
 	Status  int             `json:"status"`            // the HTTP status of the gateway's response
 	Message string          `json:"message,omitempty"` // the full text of the handler's error
 	Data    json.RawMessage `json:"data,omitempty"`    // the error's value, if it was declared with [DeclareErrorType]
+	// Text is the declared error's own text, without what the handler has wrapped around it or joined to it. Pages and
+	// limited tokens get it instead of Message. Segue sets it on the first error of a chain; if it is empty, they get Message.
+	Text string `json:"text,omitempty"`
 	// Next is another declared error in the tree of the same handler error, or nil.
 	Next *ApplicationError `json:"next,omitempty"`
 }
@@ -103,10 +108,13 @@ func (d ErrorDecl) problem() string {
 // Encode returns the declared errors in the tree of err, without a Message, or nil if there are
 // none. A value that does not survive JSON is left without Data and reported in the error.
 func (ds ErrorDecls) Encode(err error) (first *ApplicationError, failed error) {
+	var own any // the sentinel or the value of first
+
 	for _, d := range slices.Backward(ds) {
 		if d.typ == nil {
 			if errors.Is(err, d.sentinel) {
 				first = &ApplicationError{Code: d.code, Status: d.status, Next: first}
+				own = d.sentinel
 			}
 
 			continue
@@ -123,7 +131,19 @@ func (ds ErrorDecls) Encode(err error) (first *ApplicationError, failed error) {
 			}
 
 			first = &ApplicationError{Code: d.code, Status: d.status, Data: data, Next: first}
+			own = reflect.ValueOf(value).Elem().Interface()
 		}
+	}
+
+	if first == nil {
+		return first, failed
+	}
+
+	first.Text = fmt.Sprint(own) // fmt recovers if Error panics
+
+	// The value of a nested call's error was decoded, so it may lack the unexported fields that its text needs.
+	if nested, ok := errors.AsType[*ApplicationError](err); ok && nested.Code == first.Code && bytes.Equal(nested.Data, first.Data) {
+		first.Text = cmp.Or(nested.Text, first.Text)
 	}
 
 	return first, failed

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"strings"
@@ -48,7 +49,7 @@ func (e *ProblemError) Error() string {
 // Unwrap returns the error that the problem's code stands for.
 func (e *ProblemError) Unwrap() error {
 	if p := &e.Problem; p.Application {
-		declared := &segue.ApplicationError{Code: p.Code, Status: p.Status, Message: p.Detail}
+		declared := &segue.ApplicationError{Code: p.Code, Status: p.Status, Message: p.Detail, Text: cmp.Or(p.Title, string(p.Code))}
 		if p.Data != nil {
 			declared.Data = *p.Data
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -24,6 +25,7 @@ func TestWriteError(t *testing.T) {
 	defer n.Close()
 
 	declared := &segue.ApplicationError{Code: "too_low", Status: http.StatusConflict, Message: "bid more", Data: []byte(`{"least":3}`)}
+	ofGateway := admin.Problem{Code: "late", Status: http.StatusGone, Title: "Gone", Detail: "secret: too late", Application: true}
 
 	for _, tt := range []struct {
 		err         error
@@ -31,6 +33,8 @@ func TestWriteError(t *testing.T) {
 		retry, body string
 	}{
 		{declared, 409, "", `"detail":"bid more","code":"too_low","application":true,"data":{"least":3}`},
+		{&segue.ApplicationError{Code: "late", Status: 410, Message: "secret: too late", Text: "too late"}, 410, "", `"detail":"too late"`},
+		{&admin.ProblemError{Problem: ofGateway}, 410, "", `"detail":"Gone","code":"late"`},
 		{segue.ErrHandler, 422, "", `"code":"handler"`},
 		{segue.ErrNotFound, 404, "", `"code":"not_found"`},
 		{segue.ErrMailboxFull, 429, "1", `"code":"mailbox_full"`},

@@ -232,6 +232,7 @@ func KeepDecoded() KindOption {
 // Errors declares errors that keep their identity when a handler returns or wraps them: callers
 // on any node can use [errors.Is] and [errors.As], and the gateway answers with the status and
 // code of the first declaration that matches. They also match [segue.ErrHandler].
+// Pages and limited tokens get only that error's own text and value.
 //
 //	node.Errors(
 //		segue.DeclareError("auction_closed", http.StatusGone, ErrClosed),

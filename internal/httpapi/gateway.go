@@ -238,12 +238,29 @@ func (g *gateway) fail(w http.ResponseWriter, r *http.Request, err error) {
 // problemOf converts an error for a client.
 func (g *gateway) problemOf(r *http.Request, err error) admin.Problem {
 	p := ProblemOf(err)
-	if p.Code == segue.ErrInternal.Code() {
-		g.o.Logger.ErrorContext(r.Context(), "call failed", "path", r.URL.Path, "err", err)
+
+	switch {
+	case p.Code == segue.ErrInternal.Code():
 		p.Detail = "internal error; see the node's log" // the cause may reveal internals
+	case grantOf(r.Context()) != nil && !aboutRequest(err):
+		p = RedactedProblemOf(err)
+	default:
+		return p
 	}
 
+	g.o.Logger.Log(r.Context(), LevelOf(p.Code), "call failed", "path", r.URL.Path, "err", err)
+
 	return p
+}
+
+// aboutRequest reports whether the text of an error describes only the client's request: this package has refused it, or it
+// has failed before a handler ran.
+func aboutRequest(err error) bool {
+	_, own := errors.AsType[*admin.ProblemError](err)
+	code := segue.CodeOf(err)
+
+	return own || (!errors.Is(err, segue.ErrApplied) &&
+		(code == segue.ErrBadRequest.Code() || code == segue.ErrUnknownKind.Code() || code == segue.ErrUnknownMessage.Code()))
 }
 
 // oneHeader returns the value of a header that may be given once, "" if it was

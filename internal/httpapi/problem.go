@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 
 	"github.com/segue-cluster/segue"
@@ -46,6 +48,31 @@ func ProblemOf(err error) admin.Problem {
 	}
 
 	return p
+}
+
+// RedactedProblemOf is [ProblemOf] for a reader with limited rights. Its detail is the own text of a declared error, and the
+// title for any other, whose text may quote a state, a panic or the names of nodes.
+func RedactedProblemOf(err error) admin.Problem {
+	p := ProblemOf(err)
+	p.Detail = p.Title
+
+	if e, ok := errors.AsType[*segue.ApplicationError](err); ok && p.Application {
+		p.Detail = cmp.Or(e.Text, e.Message)
+	}
+
+	return p
+}
+
+// LevelOf returns the level at which to log an error whose text the client does not get.
+func LevelOf(code segue.Code) slog.Level {
+	switch code {
+	case segue.ErrInternal.Code():
+		return slog.LevelError
+	case segue.ErrHandler.Code():
+		return slog.LevelInfo
+	default:
+		return slog.LevelDebug
+	}
 }
 
 func applicationProblem(e *segue.ApplicationError) admin.Problem {

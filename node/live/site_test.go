@@ -104,7 +104,7 @@ func rooms() node.Kind {
 		say.On(func(t *node.Turn, r *room, l line) (line, error) {
 			switch l.Text {
 			case "rude":
-				return l, errRude
+				return l, fmt.Errorf("%w: %s", errRude, secret)
 			case "fail":
 				return l, errors.New(secret)
 			case "panic":

@@ -32,7 +32,7 @@ func (h *Host) errorReply(p *process, req *handoff.Request, err error) handoff.R
 }
 
 // encodeDeclared returns the JSON of the declared errors in err, or nil if there are none. Over
-// the limit, only their codes and statuses are kept.
+// the limit, their values are dropped. The first one's own text gets the space that is left.
 func (h *Host) encodeDeclared(p *process, err error, message string, limit int) (b []byte) {
 	failed := h.protect(p, "encoding an error", func() error {
 		declared, failed := p.kind.Errors.Encode(err)
@@ -40,22 +40,23 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 			return nil
 		}
 
-		declared.Message = message
-		b, err = json.Marshal(declared)
-		if err == nil && len(b) <= limit {
-			return failed
+		text := declared.Text
+		declared.Message, declared.Text = message, ""
+
+		b, _ = json.Marshal(declared) // cannot fail: Encode has checked the values
+		if len(b) > limit {
+			for e := declared; e != nil; e = e.Next {
+				e.Data = nil
+			}
+
+			b, _ = json.Marshal(declared)
+			failed = fmt.Errorf("it exceeds %d bytes", limit)
 		}
 
-		for e := declared; e != nil; e = e.Next {
-			e.Data = nil
-		}
+		declared.Text = wire.Clip(text, max(limit-len(b)-len(`,"text":""`), 0)/len(`\u0000`)) // fits even if every byte is escaped
+		b, _ = json.Marshal(declared)
 
-		b, err = json.Marshal(declared)
-		if err != nil {
-			return err
-		}
-
-		return fmt.Errorf("it exceeds %d bytes", limit)
+		return failed
 	})
 	if failed != nil {
 		h.log.Error("failed to encode the value of a declared error", "process", p.Addr.String(), "err", failed)

@@ -22,16 +22,25 @@ const (
 
 // Reasons to reject a bid.
 var (
-	ErrInvalid = errors.New("invalid bid")
-	ErrTooLow  = errors.New("bid too low")
-	ErrClosed  = errors.New("bidding is closed")
+	ErrName   = fmt.Errorf("invalid bid: give a name of 1 to %d characters", maxName)
+	ErrAmount = errors.New("invalid bid: give an amount in whole cents, below one billion")
+	ErrClosed = errors.New("bidding is closed")
 )
 
-// Errors declares the errors above to Segue, so that errors.Is matches them across nodes and releases.
+// A TooLowError rejects a bid below the minimum. It is a type because a page gets no text that is wrapped around a sentinel.
+type TooLowError struct {
+	Minimum string `json:"minimum"`
+}
+
+// Error names the minimum.
+func (e TooLowError) Error() string { return "bid too low: the minimum is $" + e.Minimum }
+
+// Errors declares the errors above to Segue, so that they keep their identity across nodes and releases.
 func Errors() node.KindOption {
 	return node.Errors(
-		segue.DeclareError("invalid_bid", http.StatusBadRequest, ErrInvalid),
-		segue.DeclareError("bid_too_low", http.StatusConflict, ErrTooLow),
+		segue.DeclareError("invalid_name", http.StatusBadRequest, ErrName),
+		segue.DeclareError("invalid_bid", http.StatusBadRequest, ErrAmount),
+		segue.DeclareErrorType[TooLowError]("bid_too_low", http.StatusConflict),
 		segue.DeclareError("bidding_closed", http.StatusConflict, ErrClosed),
 	)
 }
@@ -99,13 +108,13 @@ type Summary struct {
 // Validate checks what does not depend on the state of the sale.
 func (o Offer) Validate() error {
 	if strings.TrimSpace(o.Bidder) == "" || utf8.RuneCountInString(o.Bidder) > maxName {
-		return fmt.Errorf("%w: give a name of 1 to %d characters", ErrInvalid, maxName)
+		return ErrName
 	}
 
 	// Check the exponent first: comparing or rounding a number such as 1e9999 would expand all its digits.
 	if exp := o.Amount.Exponent(); exp < -maxDigits || exp > maxDigits ||
 		!o.Amount.LessThan(decimal.New(1, maxDigits)) || !o.Amount.Equal(o.Amount.Round(2)) {
-		return fmt.Errorf("%w: give an amount in whole cents, below one billion", ErrInvalid)
+		return ErrAmount
 	}
 
 	return nil
@@ -135,7 +144,7 @@ func (s *Sale) Place(now time.Time, o Offer, increment decimal.Decimal) (Bid, er
 	}
 
 	if minimum := s.minimum(increment); o.Amount.LessThan(minimum) {
-		return Bid{}, fmt.Errorf("%w: the minimum is $%s", ErrTooLow, minimum.StringFixed(2))
+		return Bid{}, TooLowError{Minimum: minimum.StringFixed(2)}
 	}
 
 	s.Leading = Bid{

@@ -20,17 +20,17 @@ func TestPlace(t *testing.T) {
 		after          time.Duration
 		want           error
 	}{
-		{"a", "0.09", 0, sale.ErrTooLow},
+		{"a", "0.09", 0, sale.TooLowError{Minimum: "0.10"}},
 		{"a", "0.10", 0, nil},
-		{"b", "0.29", 0, sale.ErrTooLow},
+		{"b", "0.29", 0, sale.TooLowError{Minimum: "0.30"}},
 		{"b", "0.30", 0, nil}, // too low in floating point
-		{"a", "-5", 0, sale.ErrTooLow},
-		{"a", "5.001", 0, sale.ErrInvalid},
-		{"a", "1000000000", 0, sale.ErrInvalid},
-		{"a", "1e9999", 0, sale.ErrInvalid},
-		{"a", "1e-9999", 0, sale.ErrInvalid},
-		{" ", "5", 0, sale.ErrInvalid},
-		{strings.Repeat("é", 41), "5", 0, sale.ErrInvalid},
+		{"a", "-5", 0, sale.TooLowError{Minimum: "0.50"}},
+		{"a", "5.001", 0, sale.ErrAmount},
+		{"a", "1000000000", 0, sale.ErrAmount},
+		{"a", "1e9999", 0, sale.ErrAmount},
+		{"a", "1e-9999", 0, sale.ErrAmount},
+		{" ", "5", 0, sale.ErrName},
+		{strings.Repeat("é", 41), "5", 0, sale.ErrName},
 		{strings.Repeat("é", 40), "5.000", 0, nil},
 		{"a", "9", time.Hour, sale.ErrClosed},
 	} {
