@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -54,7 +55,10 @@ func TestIncompatibleReleaseIsNotReady(t *testing.T) {
 				}
 
 				c.MustStop(first)
-				c.awaitPage(bad, "/readyz", http.StatusServiceUnavailable, reason, "segue allow-release 2.0.0")
+
+				// A probe needs no token, and an error of the kind's functions may quote state.
+				shown := strings.Replace(reason, "no purse will do", "(text withheld)", 1)
+				c.awaitPage(bad, "/readyz", http.StatusServiceUnavailable, shown, "segue allow-release 2.0.0")
 
 				if m := c.memberOf(bad); m.State != "incompatible" || m.Shards != 0 || lacks(m.Note, []string{reason}) {
 					t.Errorf("member = %+v, want it incompatible, with the reason and no shards", m)

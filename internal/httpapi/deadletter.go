@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 func (a *adminHandler) deadLetters(r *http.Request) (admin.DeadLetters, error) {
@@ -40,11 +41,25 @@ func (a *adminHandler) deadLetters(r *http.Request) (admin.DeadLetters, error) {
 		return admin.DeadLetters{}, err
 	}
 
+	// A reason may quote state, which repeated searches would reveal too.
+	readOnly := ReadOnly(r.Context())
+	if readOnly && f.Error != "" {
+		return admin.DeadLetters{}, problem(apiwire.CodeForbidden, "a search by error requires the admin token")
+	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)
 	defer cancel()
 
 	d, err := a.b.DeadLetters(ctx, f, cursor)
 	d.Letters, d.Errors = list(d.Letters), list(d.Errors)
+
+	for i := 0; readOnly && i < len(d.Letters); i++ {
+		d.Letters[i].Reason = scrub.Withheld
+	}
+
+	for i := 0; readOnly && i < len(d.Waiting); i++ {
+		d.Waiting[i].Reason = scrub.Withheld
+	}
 
 	return d, err
 }

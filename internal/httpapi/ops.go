@@ -58,7 +58,7 @@ func probe(name string, checks func() []Check) http.Handler {
 				verdict = "pending"
 			}
 
-			fmt.Fprintf(&text, "[-]%s %s: %v\n", c.Name, verdict, scrub.Panics(c.Err.Error()))
+			fmt.Fprintf(&text, "[-]%s %s: %v\n", c.Name, verdict, scrub.Causes.Text(c.Err.Error()))
 		}
 
 		status, body := http.StatusOK, "ok\n"

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 )
 
 func (a *adminHandler) plan(ctx context.Context, in *inbox[admin.PlanRequest]) (admin.Plan, error) {
@@ -22,6 +23,12 @@ func (a *adminHandler) plan(ctx context.Context, in *inbox[admin.PlanRequest]) (
 
 	req.To = a.release(ctx, req.To)
 	p, err := a.b.Plan(ctx, req)
+
+	if p.Sample != nil && ReadOnly(ctx) {
+		for i := range p.Sample.Failures {
+			p.Sample.Failures[i].Reason = scrub.Withheld
+		}
+	}
 
 	return normalizePlan(p), err
 }

@@ -24,7 +24,8 @@ func (r route) reports() bool {
 		r.path == "/v1/backups/restore"
 }
 
-// withholdPanics removes the texts of panics from a report or an error, unless the caller may see them.
+// withholdPanics removes the texts of panics from a report or an error, unless the caller may see them. For the read-only
+// token it also removes the errors of the service's code.
 func (a *adminHandler) withholdPanics(report bool, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		m, ok := a.b.(Masker)
@@ -34,7 +35,11 @@ func (a *adminHandler) withholdPanics(report bool, next http.HandlerFunc) http.H
 			return
 		}
 
-		f := &panicFilter{ResponseWriter: w, active: report}
+		f := &panicFilter{ResponseWriter: w, active: report, filter: scrub.Panics}
+		if ReadOnly(r.Context()) {
+			f.filter = scrub.Causes
+		}
+
 		next(f, r)
 
 		_ = f.emit(f.pending.Len()) // fails only if the client is gone
@@ -46,6 +51,7 @@ func (a *adminHandler) withholdPanics(report bool, next http.HandlerFunc) http.H
 type panicFilter struct {
 	http.ResponseWriter
 
+	filter  scrub.Filter
 	active  bool
 	pending bytes.Buffer
 }
@@ -87,9 +93,9 @@ func (f *panicFilter) emit(n int) error {
 		return nil
 	}
 
-	clean := scrub.PanicsInJSON
+	clean := f.filter.JSON
 	if f.isPage() {
-		clean = scrub.PanicsInHTML
+		clean = f.filter.HTML
 	}
 
 	_, err := f.ResponseWriter.Write(clean(f.pending.Next(n)))

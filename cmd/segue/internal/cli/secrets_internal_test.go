@@ -201,7 +201,7 @@ func TestNoOutputShowsAMaskedValue(t *testing.T) {
 	for _, token := range []string{"read", "admin"} {
 		s.routes(token)
 
-		for text, found := range map[string]bool{"panicked": true, secretPIN: false} {
+		for text, found := range map[string]bool{"panicked": token == "admin", secretPIN: false} {
 			if strings.Contains(s.get(token, "/v1/dead-letters?error="+text), `"id"`) != found {
 				t.Errorf("%s: a search of dead letters for %s: found = %v", token, text, !found)
 			}

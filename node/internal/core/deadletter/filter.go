@@ -27,7 +27,7 @@ func (f *Filter) Sender(address string) bool {
 // Failure reports whether f selects a message that has failed for a reason.
 func (f *Filter) Failure(receiver, message, reason string) bool {
 	if f.Withhold {
-		reason = scrub.Panics(reason)
+		reason = scrub.Panics.Text(reason)
 	}
 
 	kind, _, _ := strings.Cut(receiver, "/")

@@ -43,7 +43,7 @@ func (b *Backend) ResolveDeadLettersInBulk(
 	ctx context.Context, action admin.DeadLetterAction, r admin.BulkDeadLetterRequest, progress func(admin.BulkDeadLetterResult),
 ) (admin.BulkDeadLetterResult, error) {
 	run := &bulkRun{
-		deadSearch: b.searchDeadLetters(ctx, r.DeadLetterFilter),
+		deadSearch: b.searchDeadLetters(r.DeadLetterFilter),
 		discard:    action == admin.DiscardDeadLetters, dryRun: r.DryRun, rate: cmp.Or(r.Rate, admin.DefaultDeadLetterRate),
 	}
 

@@ -68,7 +68,7 @@ func (b *Backend) DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cur
 		return list, err
 	}
 
-	s := b.searchDeadLetters(ctx, f)
+	s := b.searchDeadLetters(f)
 	s.From = from
 
 	page, next, err := s.page(ctx)

@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/calls/outbox"
 	"github.com/segue-cluster/segue/node/internal/core/deadletter"
 	"github.com/segue-cluster/segue/node/internal/core/image"
@@ -65,9 +64,9 @@ type deadSearch struct {
 
 // searchDeadLetters returns the search for a validated filter. Kinds and messages may have been renamed, so it
 // translates their names to the original ones, which records use.
-func (b *Backend) searchDeadLetters(ctx context.Context, f admin.DeadLetterFilter) *deadSearch {
+func (b *Backend) searchDeadLetters(f admin.DeadLetterFilter) *deadSearch {
 	s := &deadSearch{b: b}
-	s.Reason, s.Withhold = f.Error, f.Error != "" && (httpapi.ReadOnly(ctx) || b.Masks())
+	s.Reason, s.Withhold = f.Error, f.Error != "" && b.Masks()
 
 	if sender, err := segue.ParseAddress(f.Process); err == nil {
 		sender, _ = b.Names.Canonical(sender)

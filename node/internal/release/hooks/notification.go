@@ -16,7 +16,7 @@ func notificationOf(t *ownership.Table, events []history.Event) admin.Notificati
 	first := &events[0]
 	n := admin.Notification{
 		Key: fmt.Sprintf("%x-%d-%d", t.ID[:6], first.Time.UnixMilli(), first.Index), Type: string(first.Alert), Cluster: t.Cluster,
-		Index: first.Index, Time: first.Time.UTC(), Text: scrub.Panics(scrub.Text(first.Text)), Rollout: first.Rollout,
+		Index: first.Index, Time: first.Time.UTC(), Text: scrub.Panics.Text(scrub.Text(first.Text)), Rollout: first.Rollout,
 	}
 
 	if first.Alert != history.AlertLoss {

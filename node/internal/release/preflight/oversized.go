@@ -181,7 +181,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 	case err != nil:
 		return err
 	case len(x.failures) > 0:
-		p.Stays = x.failures[0].Reason
+		p.Stays = x.failures[0].Class + ": " + x.failures[0].Reason // package scrub recognizes the class
 
 		return nil
 	case !ok: // it has ended, or was too busy
