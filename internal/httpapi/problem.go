@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -87,8 +88,17 @@ func applicationProblem(e *segue.ApplicationError) admin.Problem {
 	return p
 }
 
+// maxDetail limits the text of Segue's own errors, which may quote a request, in bytes. A handler's error has the limit of a reply.
+const maxDetail = 8 << 10
+
 func newProblem(code segue.Code, detail string) admin.Problem {
 	m := meaningOf(code)
+
+	// The start of a text names its subject, and the end has the cause, so a quoted input is cut out of the middle.
+	if len(detail) > maxDetail && code != segue.ErrHandler.Code() {
+		detail = strings.ToValidUTF8(fmt.Sprintf("%s [%d bytes omitted] %s",
+			detail[:maxDetail/2], len(detail)-maxDetail, detail[len(detail)-maxDetail/2:]), "")
+	}
 
 	return admin.Problem{
 		Type: "urn:segue:problem:" + string(code), Title: titleOf(code, m.status), Status: m.status, Detail: detail,
