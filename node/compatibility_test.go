@@ -88,7 +88,7 @@ func TestStricterInvariantIsNotReady(t *testing.T) {
 			c.tb.Fatal(err)
 		}
 
-		c.awaitPage(c.Launch(releaseWith("1.0.1", shelfKind(0))), "/readyz", http.StatusServiceUnavailable, "over the limit")
+		c.awaitPage(c.Launch(releaseWith("1.0.1", shelfKind(0))), "/readyz", http.StatusServiceUnavailable, "shelf/a: validate: (text withheld)")
 	})
 }
 
