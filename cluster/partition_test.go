@@ -160,7 +160,8 @@ func TestStrandedLeaderStepsDownOnTheWordOfALaggingVoter(t *testing.T) {
 
 		cfg := cluster.Config{Keys: keys(t), Voters: 3}
 		nodes := bed.voters(t, cfg, cfg, cfg)
-		leader, lagging, current := nodes[0], nodes[1], nodes[2]
+		leader := nodes[0]
+		lagging, current := nodes[1], nodes[2]
 
 		bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond })
 		time.Sleep(20 * time.Second) // heartbeats and entries overlap, so each gets a connection
