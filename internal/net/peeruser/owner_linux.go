@@ -2,8 +2,13 @@ package peeruser
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
+	"os"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -55,9 +60,21 @@ func owner(from, to netip.AddrPort) (int, error) {
 		return 0, fmt.Errorf("%w (sock_diag: %w)", errNoSocket, unix.Errno(-a.Errno))
 	case a.Inode == 0 || a.ID.ToPort != q.ID.ToPort: // a closed socket is reported as root's, and a listener matches if nothing else does
 		return 0, errNoSocket
+	case a.UID == overflowUser && !mapsAllUsers():
+		return 0, fmt.Errorf("user %d stands for every user outside this user namespace", a.UID)
 	default:
 		return int(a.UID), nil
 	}
+}
+
+// overflowUser is the ID that the kernel reports for a user that has none in the reader's user namespace.
+const overflowUser = 65534
+
+// mapsAllUsers reports whether every user has an ID in this process's user namespace, as on a kernel without those.
+func mapsAllUsers() bool {
+	ranges, err := os.ReadFile("/proc/self/uid_map")
+
+	return errors.Is(err, fs.ErrNotExist) || slices.Equal(strings.Fields(string(ranges)), []string{"0", "0", "4294967295"})
 }
 
 func ask(q *request) (a response, err error) {
