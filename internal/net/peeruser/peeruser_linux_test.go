@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -44,5 +46,32 @@ func TestOnlyTheGivenUserAndRootPass(t *testing.T) {
 		if err := peeruser.Check(server, user-1); (err == nil) != (os.Geteuid() == 0) {
 			t.Errorf("%s, for user %d: %v", addr, os.Geteuid(), err)
 		}
+	}
+}
+
+// In a user namespace, the kernel reports every user outside it as 65534, so that ID identifies no user.
+func TestOverflowUserDoesNotPassInAUserNamespace(t *testing.T) {
+	t.Parallel()
+
+	const overflow, inside = 65534, "PEERUSER_TEST_IN_NAMESPACE"
+
+	if os.Getenv(inside) != "" {
+		_, server := connect(t, "127.0.0.1:0", func(addr string) (net.Conn, error) { return new(net.Dialer).DialContext(t.Context(), "tcp", addr) })
+		if err := peeruser.Check(server, overflow); err == nil || !strings.Contains(err.Error(), "user namespace") {
+			t.Errorf("Check = %v, want an error that names the user namespace", err)
+		}
+
+		return
+	}
+
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), inside+"=yes")
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: unix.CLONE_NEWUSER, UidMappings: []syscall.SysProcIDMap{{ContainerID: overflow, HostID: os.Geteuid(), Size: 1}},
+	}
+
+	// A machine that forbids user namespaces starts no process.
+	if out, err := cmd.CombinedOutput(); err != nil && cmd.Process != nil {
+		t.Errorf("%v:\n%s", err, out)
 	}
 }
