@@ -24,7 +24,7 @@ var (
 	Causes = newFilter(panicMark + "|" + schemaMark + "|" + sampleMark)
 
 	// The commands with which Segue ends the reason of a rejection.
-	remedy = regexp.MustCompile(`; [a-z, ]+: segue (?:allow-release|rollout retry|rollout accept) [\w ,:.+-]+$`)
+	remedy = regexp.MustCompile(`(?:; [a-z, ]+: segue (?:allow-release|rollout retry|rollout accept) [\w ,:.+-]+)+$`)
 )
 
 // A Filter removes texts of the service's code from Segue's messages. Each of its patterns captures a mark, or else matches
