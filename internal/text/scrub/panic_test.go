@@ -27,6 +27,7 @@ func TestCauses(t *testing.T) {
 
 	const (
 		status = `route GET / failed 9 of 9 requests on the new release, against 0% on the old: "status 500"`
+		accept = "; if that is intended: segue rollout accept 1"
 		retry  = "; deploy another release, retry with: segue rollout retry 1, or override with: segue allow-release 1.0.1"
 	)
 
@@ -37,6 +38,7 @@ func TestCauses(t *testing.T) {
 		"transform: PIN; or: segue PIN":      "transform: (text withheld)",
 		`9 calls on the new release: "PIN"`:  "9 calls on the new release: (text withheld)",
 		`0% on the old: "status 500 of PIN"`: "0% on the old: (text withheld)",
+		`on the old: "PIN"` + accept + retry: "on the old: (text withheld)" + accept + retry,
 		"cart/a: encode: PIN" + retry:        "cart/a: encode: (text withheld)" + retry,
 	} {
 		checkFilter(t, scrub.Causes, text, want)
