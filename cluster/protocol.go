@@ -74,6 +74,10 @@ func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) 
 // shard. The host cannot renew its lease here, so it is suspended as in a partition, and gets no further shards or mirrors.
 func (c *Cluster) hearOlderMembers(t *ownership.Table) {
 	for _, m := range c.olderMembers(t) {
+		if m.Hosting { // Hear counts only from the revocation on, and the fence may be due at the same time
+			c.leases.RevokeToSuspend(&m, c.cfg.Clock())
+		}
+
 		c.leases.Hear(&m, 0, c.cfg.Clock())
 	}
 }
