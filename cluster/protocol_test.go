@@ -147,11 +147,24 @@ func TestOlderNodeCannotJoin(t *testing.T) {
 // An operator restarts the only voter with this version, while an older host still has its state in memory.
 func TestLeaderSparesAnOlderMember(t *testing.T) {
 	t.Parallel()
+	checkOlderMemberIsSpared(t, cluster.DefaultFenceAfter)
+}
+
+// The fence is due together with the suspension, and the leader proposes fences first.
+func TestLeaderSparesAnOlderMemberAtTheEarliestFence(t *testing.T) {
+	t.Parallel()
+	checkOlderMemberIsSpared(t, lease)
+}
+
+func checkOlderMemberIsSpared(t *testing.T, fenceAfter time.Duration) {
+	t.Helper()
 	forOlderVersions(t, func(t *testing.T, bed *testbed, older version) {
 		t.Helper()
 
 		k := keys(t)
-		voter := cluster.Config{Keys: k, Expect: 1, Voters: 1, Keeper: true, DataDir: t.TempDir(), Bind: bed.unusedAddr()}
+		voter := cluster.Config{
+			Keys: k, Expect: 1, Voters: 1, Keeper: true, DataDir: t.TempDir(), Bind: bed.unusedAddr(), FenceAfter: fenceAfter,
+		}
 		first := older.start(t, bed, voter)
 		host := older.start(t, bed, cluster.Config{Keys: k, Join: []string{first.GossipAddr()}, Voters: 1})
 		poll(t, "the host has a lease and no vote", func() bool {
