@@ -8,6 +8,7 @@ type lag uint8
 
 const (
 	lagNone     lag = iota
+	lagLoaded       // a former run or owner left the marker, and the load has accounted for its writes
 	lagAccepted     // the kinds of those writes ask for no mirror
 	lagMirrored     // some of them rely on the shard's mirror
 )
@@ -25,7 +26,7 @@ func (r *Replica) mayLag(p *process) bool {
 // markUnsynced stores a marker before the shard's first asynchronous write. A load that finds the marker after a
 // crash reports that writes may be lost.
 func (r *Replica) markUnsynced(p *process) {
-	if r.disk.lag == lagNone {
+	if r.disk.lag == lagNone || r.disk.lag == lagLoaded {
 		r.disk.lag = lagAccepted
 
 		w := Write{Op: WriteUnsynced}
@@ -46,6 +47,14 @@ func (r *Replica) markUnsynced(p *process) {
 func (r *Replica) catchUp() {
 	if r.disk.lag == lagMirrored && r.view.MirrorSession == 0 && r.Owns() && r.disk.complete {
 		r.markSettled(waitShard)
+	}
+}
+
+// dropLoadedMarker removes the marker that a load has found, so that the next crash reports no loss for it. The log must have
+// the loss by then, and the store every process that the load has changed or that was newer in memory.
+func (r *Replica) dropLoadedMarker() {
+	if r.disk.lag == lagLoaded && r.Owns() && r.disk.complete && r.disk.movable() && len(r.disk.unstored) == 0 {
+		r.markSettled(waitNone)
 	}
 }
 

@@ -86,6 +86,10 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	r.disk.current = false
 	r.disk.complete = whole
 
+	if l.Unsynced && r.disk.lag == lagNone {
+		r.disk.lag = lagLoaded
+	}
+
 	// Writing to the store before the log has the losses could erase their only evidence.
 	r.admission.awaiting = len(r.losses.unrecorded) > 0
 	if !r.admission.awaiting {
