@@ -85,6 +85,32 @@ func TestUnmirroredAsyncWritesSurviveACrash(t *testing.T) {
 	}
 }
 
+// No write has preceded its sync since the first crash, so a second one has nothing to report.
+func TestPossibleLossIsReportedOnce(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, setup{machines: "a", flags: guideFlags + " --mirrors 0"})
+		crash := func() int {
+			s.crash(s.Node(0))
+			s.observe("cart") // waits until every shard is loaded
+
+			losses, err := s.Node(0).Admin().Losses(t.Context())
+			must(t, err)
+
+			return len(losses)
+		}
+
+		cfg := s.configs[s.Node(0)]
+		cfg.Mirrors = 1
+		s.configs[s.Node(0)] = cfg
+
+		if first, second := crash(), crash(); first == 0 || second != first {
+			t.Errorf("%d losses are recorded after the first crash and %d after the second; want some, and no more", first, second)
+		}
+	})
+}
+
 // slowDisks gives each data directory a store that lags, and that a kill leaves without its unsynced writes.
 func slowDisks() func(*prodSite, *node.Config) {
 	disks := map[string]*memstore.Disk{}
