@@ -56,7 +56,10 @@ func TestOverflowUserDoesNotPassInAUserNamespace(t *testing.T) {
 	const overflow, inside = 65534, "PEERUSER_TEST_IN_NAMESPACE"
 
 	if os.Getenv(inside) != "" {
-		_, server := connect(t, "127.0.0.1:0", func(addr string) (net.Conn, error) { return new(net.Dialer).DialContext(t.Context(), "tcp", addr) })
+		_, server := connect(t, "127.0.0.1:0", func(addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(t.Context(), "tcp", addr)
+		})
+
 		if err := peeruser.Check(server, overflow); err == nil || !strings.Contains(err.Error(), "user namespace") {
 			t.Errorf("Check = %v, want an error that names the user namespace", err)
 		}
