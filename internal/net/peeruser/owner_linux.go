@@ -38,10 +38,15 @@ type (
 	}
 )
 
+const (
+	loopback  = 1 // the device's index in every network namespace; it also matches sockets that are bound to no device
+	anyCookie = ^uint64(0)
+)
+
 // owner returns the user of the socket that is connected from one address to another. It costs one hash lookup in the
 // kernel, whereas /proc/net/tcp would list all sockets.
 func owner(from, to netip.AddrPort) (int, error) {
-	q := request{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, ID: socketID{Cookie: ^uint64(0)}} // any cookie
+	q := request{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, ID: socketID{Interface: loopback, Cookie: anyCookie}}
 	q.Header = unix.NlMsghdr{Len: uint32(binary.Size(q)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
 
 	if from.Addr().Is4() {
@@ -82,7 +87,8 @@ func ask(q *request) (a response, err error) {
 	if err != nil {
 		return a, err
 	}
-	defer unix.Close(fd)
+
+	defer func() { _ = unix.Close(fd) }() // nothing is buffered
 
 	b, _ := binary.Append(nil, binary.NativeEndian, q) // cannot fail: the size is fixed
 	if _, err := unix.Write(fd, b); err != nil {

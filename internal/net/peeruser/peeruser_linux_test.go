@@ -2,6 +2,7 @@ package peeruser_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -76,5 +77,24 @@ func TestOverflowUserDoesNotPassInAUserNamespace(t *testing.T) {
 	// A machine that forbids user namespaces starts no process.
 	if out, err := cmd.CombinedOutput(); err != nil && cmd.Process != nil {
 		t.Errorf("%v:\n%s", err, out)
+	}
+}
+
+func TestSocketThatIsBoundToTheDevicePasses(t *testing.T) {
+	t.Parallel()
+
+	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
+		var unbound error
+
+		err := c.Control(func(fd uintptr) { unbound = unix.BindToDevice(int(fd), "lo") })
+
+		return errors.Join(err, unbound)
+	}}
+
+	for _, addr := range loopbacks(t) {
+		_, server := connect(t, addr, func(addr string) (net.Conn, error) { return dialer.DialContext(t.Context(), "tcp", addr) })
+		if err := peeruser.Check(server, os.Geteuid()); err != nil {
+			t.Errorf("%s: %v", addr, err)
+		}
 	}
 }
