@@ -94,12 +94,16 @@ func TestAReloadEndsOnlyTheStreamsThatItForbids(t *testing.T) {
 		{"promoted", httpapi.Options{Token: "old", Limited: limited("mine", "room")}, httpapi.Options{Token: "mine"}, "open"},
 		{"limited removed", httpapi.Options{Token: "old", Limited: limited("mine", "room")}, httpapi.Options{Token: "old"}, "ended"},
 		{
-			"other kind removed", httpapi.Options{Token: "old", Limited: limited("mine", "room", "cart")},
-			httpapi.Options{Token: "next", Limited: limited("mine", "room")}, "open",
+			"other kind removed",
+			httpapi.Options{Token: "old", Limited: limited("mine", "room", "cart")},
+			httpapi.Options{Token: "next", Limited: limited("mine", "room")},
+			"open",
 		},
 		{
-			"kind removed", httpapi.Options{Token: "old", Limited: limited("mine", "room", "roo")},
-			httpapi.Options{Token: "old", Limited: limited("mine", "roo")}, "ended",
+			"kind removed",
+			httpapi.Options{Token: "old", Limited: limited("mine", "room", "roo")},
+			httpapi.Options{Token: "old", Limited: limited("mine", "roo")},
+			"ended",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
