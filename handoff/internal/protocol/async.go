@@ -8,7 +8,7 @@ type lag uint8
 
 const (
 	lagNone     lag = iota
-	lagLoaded       // a former run or owner left the marker, and the load has accounted for its writes
+	lagStale        // those writes are accounted for by a load, or are being synced, and no further one lags
 	lagAccepted     // the kinds of those writes ask for no mirror
 	lagMirrored     // some of them rely on the shard's mirror
 )
@@ -26,7 +26,7 @@ func (r *Replica) mayLag(p *process) bool {
 // markUnsynced stores a marker before the shard's first asynchronous write. A load that finds the marker after a
 // crash reports that writes may be lost.
 func (r *Replica) markUnsynced(p *process) {
-	if r.disk.lag == lagNone || r.disk.lag == lagLoaded {
+	if r.disk.lag == lagNone || r.disk.lag == lagStale {
 		r.disk.lag = lagAccepted
 
 		w := Write{Op: WriteUnsynced}
@@ -42,25 +42,22 @@ func (r *Replica) markUnsynced(p *process) {
 	}
 }
 
-// catchUp holds all replies of an owner that is left without a mirror, until it has synced the writes that relied on one.
-// That includes the replies that the mirror's end has just released.
+// catchUp makes the outputs of an owner that is left without a mirror wait for the writes that relied on one. That includes the
+// replies that the mirror's end has just released. It removes a stale marker once the log has any loss, and the store every process.
 func (r *Replica) catchUp() {
-	if r.disk.lag == lagMirrored && r.view.MirrorSession == 0 && r.Owns() && r.disk.complete {
-		r.markSettled(waitShard)
+	if r.disk.lag == lagMirrored && r.view.MirrorSession == 0 && r.Owns() {
+		r.disk.lag = lagStale
+		r.write(Write{Op: WriteUnsynced, wait: waitPending})
+	}
+
+	if r.disk.lag == lagStale && r.Owns() && r.disk.complete && r.disk.movable() && len(r.disk.unstored) == 0 {
+		r.markSettled()
 	}
 }
 
-// dropLoadedMarker removes the marker that a load has found, so that the next crash reports no loss for it. The log must have
-// the loss by then, and the store every process that the load has changed or that was newer in memory.
-func (r *Replica) dropLoadedMarker() {
-	if r.disk.lag == lagLoaded && r.Owns() && r.disk.complete && r.disk.movable() && len(r.disk.unstored) == 0 {
-		r.markSettled(waitNone)
-	}
-}
-
-func (r *Replica) markSettled(w wait) {
+func (r *Replica) markSettled() {
 	r.disk.lag = lagNone
-	r.write(Write{Op: WriteSettled, wait: w})
+	r.write(Write{Op: WriteSettled})
 }
 
 // Settle is called when the node stops serving. It removes the stored marker of unsynced writes, so that the next
@@ -70,6 +67,6 @@ func (r *Replica) Settle() {
 	r.settled = true
 
 	if (r.Owns() || r.role.target() || r.role == Mirroring) && r.persists() && r.disk.complete && !r.cfg.Apart {
-		r.markSettled(waitNone)
+		r.markSettled()
 	}
 }

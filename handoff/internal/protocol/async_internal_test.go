@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
@@ -128,5 +129,35 @@ func TestAsyncRepliesOfAKindWithoutMirrorsDoNotWait(t *testing.T) {
 
 	if slices.Contains(o.ops, WriteSettled) {
 		t.Errorf("the writes %v remove the marker of unsynced writes", o.ops)
+	}
+}
+
+// The store may be the reason why the mirror has ended, and stored state is served while it fails.
+func TestMirrorsEndHoldsNoReplyOfASyncedProcess(t *testing.T) {
+	o := newAsyncOwner(t, true)
+
+	o.add(2)
+	o.endMirror()
+	o.sent = append(o.sent, Effect{Kind: EffectReply, Ticket: 9, Process: segue.Address{Kind: donor.Kind, Key: "other"}})
+	o.want("before the sync", 9)
+}
+
+func TestMarkerStaysWhileAProcessIsNotStored(t *testing.T) {
+	o := newAsyncOwner(t, true)
+	p := o.source.procs[donor]
+
+	o.source.disk.fail(p)
+	o.endMirror()
+	o.sync()
+
+	if slices.Contains(o.ops, WriteSettled) {
+		t.Fatalf("the writes %v remove the marker of unsynced writes", o.ops)
+	}
+
+	o.source.disk.markClean(p)
+	o.sync()
+
+	if !slices.Contains(o.ops, WriteSettled) {
+		t.Errorf("the writes %v leave the marker, although the store has every process", o.ops)
 	}
 }

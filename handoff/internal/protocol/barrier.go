@@ -48,11 +48,13 @@ func (b *Barrier) Issue(writes []Write, bound time.Duration, at Moment) {
 
 		switch w.wait {
 		case waitProcess:
-			if b.last == nil {
-				b.last = map[segue.Address]uint64{}
+			insert(&b.last, w.Process, w.Seq)
+		case waitPending:
+			for n, earlier := range b.pending {
+				if earlier.process != (segue.Address{}) {
+					insert(&b.last, earlier.process, b.done+1+uint64(n))
+				}
 			}
-
-			b.last[w.Process] = w.Seq
 		case waitShard:
 			b.floor = w.Seq
 		case waitNone, waitLagging:

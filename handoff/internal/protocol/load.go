@@ -87,7 +87,7 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	r.disk.complete = whole
 
 	if l.Unsynced && r.disk.lag == lagNone {
-		r.disk.lag = lagLoaded
+		r.disk.lag = lagStale
 	}
 
 	// Writing to the store before the log has the losses could erase their only evidence.

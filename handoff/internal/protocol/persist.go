@@ -49,7 +49,6 @@ func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() 
 // TakeWrites returns the writes of the last event. They are valid until the next one.
 func (r *Replica) TakeWrites() []Write {
 	r.catchUp()
-	r.dropLoadedMarker()
 	r.cover()
 
 	writes := r.disk.writes

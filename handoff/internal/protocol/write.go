@@ -97,6 +97,7 @@ const (
 	waitNone    wait = iota
 	waitLagging      // like waitProcess, but only if the store lags by more than [Storage].Bound
 	waitProcess      // the outputs of the written process
+	waitPending      // the outputs of each process that has an earlier write which is not synced yet
 	waitShard        // the outputs of the whole shard
 )
 
