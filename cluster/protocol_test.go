@@ -182,6 +182,8 @@ func checkOlderMemberIsSpared(t *testing.T, fenceAfter time.Duration) {
 		}
 
 		own.crash(t)
+
+		voter.FenceAfter = cluster.DefaultFenceAfter // the host may need more than a lease to reconnect
 		previous.start(t, bed, voter)
 		poll(t, "the host serves again under the previous version", host.Leased)
 	})
