@@ -19,7 +19,11 @@ const (
 // needs no cooperation from the node, whose links or disk may be too slow for a handoff, and works with a leader of any version.
 type lapse struct {
 	active atomic.Bool
-	began  time.Time // only the goroutine that renews the lease uses it
+
+	// Only the goroutine that renews the lease uses the fields below.
+	began   time.Time
+	leader  segue.NodeID
+	counted time.Time // since when that leader counts this node's silence, at the latest
 }
 
 // Lapsing reports whether this node is letting its lease expire, so that its mirrors take over.
@@ -32,19 +36,25 @@ func (c *Cluster) lapses(ctx context.Context) bool {
 		fenceAfter = time.Duration(grant.FenceAfter) * time.Millisecond
 	}
 
-	limit := min(c.cfg.Lease+lapseMargin, fenceAfter-renewMargin)
+	longest := fenceAfter - renewMargin
+	limit := min(c.cfg.Lease+lapseMargin, longest)
 
 	// A longer FailoverAfter would leave the shards unserved for that long, and a short FenceAfter would end the node.
 	wanted := c.cfg.FailoverAfter <= c.cfg.Lease && limit > c.cfg.Lease && !c.stop.Load().Withdrawn() && c.mustYield()
 
-	switch since := time.Since(c.lapse.began); {
+	if leader, known := c.grantor(); known && leader != c.lapse.leader && c.Lapsing() { // it counts from its election
+		c.lapse.leader, c.lapse.counted = leader, time.Now()
+	}
+
+	switch since := time.Since(c.lapse.counted); {
 	case !wanted, c.raft.IsLeader(): // a sick leader transfers its leadership first
 		c.lapse.active.Store(false)
-		c.lapse.began = time.Time{}
+		c.lapse.counted = time.Time{}
 	case c.Lapsing():
-		c.lapse.active.Store(since < limit)
+		c.lapse.active.Store(since < limit && time.Since(c.lapse.began) < longest)
 	case since >= limit+lapsePause:
-		c.lapse.began = time.Now()
+		c.lapse.began, c.lapse.counted = time.Now(), time.Now()
+		c.lapse.leader, _ = c.grantor()
 		c.lapse.active.Store(true)
 		c.cfg.Logger.InfoContext(ctx, "letting the lease expire, so that the mirrors take over")
 	}

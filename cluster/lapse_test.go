@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
@@ -34,28 +35,40 @@ func (r *running) commitSession(t *testing.T, session segue.SessionID, from, to 
 	r.propose(t, ownership.Commit{Session: session, Shards: []ownership.Tally{{}}})
 }
 
+const lapseReason = "its store fails"
+
+// startLapse returns three voters with their switches for sickness: the leader, an owner that lets its lease lapse, and its mirror.
+func startLapse(t *testing.T, length time.Duration) ([]*running, *[3]atomic.Bool) {
+	t.Helper()
+
+	var sick [3]atomic.Bool
+
+	cfg := cluster.Config{Keys: keys(t), Voters: 3, Shards: 1, Lease: length, FenceAfter: 30 * length}
+	cfg.Mirrored = func() []segue.ShardID { return []segue.ShardID{0} }
+	nodes := simulated(t).voters(t,
+		sickWhile(cfg, &sick[0], lapseReason), sickWhile(cfg, &sick[1], lapseReason), sickWhile(cfg, &sick[2], lapseReason))
+	leader := nodes[0]
+	owner, mirror := nodes[1], nodes[2]
+
+	poll(t, "the shard has an owner", func() bool { return leader.shards()[0].Owner == leader.ID() })
+	leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
+	leader.commitSession(t, 1, leader, owner, false)
+	leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
+	leader.commitSession(t, 2, owner, mirror, true)
+
+	sick[1].Store(true)
+	poll(t, "the owner lets its lease lapse", owner.Lapsing)
+
+	return nodes, &sick
+}
+
 func TestLapsingNodeTellsANewLeaderThatItIsSick(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		const reason = "its store fails"
-
-		var sick [3]atomic.Bool
-
-		cfg := cluster.Config{Keys: keys(t), Voters: 3, Shards: 1, FenceAfter: 30 * lease}
-		cfg.Mirrored = func() []segue.ShardID { return []segue.ShardID{0} }
-		nodes := simulated(t).voters(t, sickWhile(cfg, &sick[0], reason), sickWhile(cfg, &sick[1], reason), sickWhile(cfg, &sick[2], reason))
-		leader := nodes[0]
+		nodes, sick := startLapse(t, lease)
 		owner, mirror := nodes[1], nodes[2]
 
-		poll(t, "the shard has an owner", func() bool { return leader.shards()[0].Owner == leader.ID() })
-		leader.propose(t, ownership.SetLevel{Level: ownership.LevelSuspend})
-		leader.commitSession(t, 1, leader, owner, false)
-		leader.propose(t, ownership.AssignMirror{Moves: []ownership.Move{{To: mirror.ID()}}})
-		leader.commitSession(t, 2, owner, mirror, true)
-
-		sick[1].Store(true)
-		poll(t, "the owner lets its lease lapse", owner.Lapsing)
 		sick[1].Store(false) // without a lease, a node may not notice its fault
 
 		sick[0].Store(true)
@@ -64,6 +77,26 @@ func TestLapsingNodeTellsANewLeaderThatItIsSick(t *testing.T) {
 
 		if !owner.Lapsing() {
 			t.Error("the owner has ended its lapse")
+		}
+	})
+}
+
+// A new leader counts silence from its election, so a lapse that began long before would end too early.
+func TestLapseOutlastsTheLeaseUnderANewLeader(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		nodes, sick := startLapse(t, cluster.DefaultLease)
+		mirror := nodes[2]
+
+		time.Sleep(3300 * time.Millisecond) // more than the lapse's margin, and less than the rest of the lease
+		sick[0].Store(true)
+		poll(t, "the healthy node leads", func() bool { return mirror.Status().Leader == mirror.ID() })
+		sick[0].Store(false)
+		time.Sleep(cluster.DefaultLease + 2*time.Second)
+
+		if owner := mirror.shards()[0].Owner; owner != mirror.ID() {
+			t.Errorf("node %s owns the shard; want its mirror %s", owner, mirror.ID())
 		}
 	})
 }

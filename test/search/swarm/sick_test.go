@@ -27,7 +27,8 @@ var control = flag.String("control", "", `replace the faults of TestSickMachine:
 
 // sickSeeds run without -seed.
 var sickSeeds = []uint64{
-	4246, 6080, 11296, 11383, 11394, 20110, 20193, 20542, 20543, 21233, 21636, 21734, 22384, 23262, 23403, 25098, 31082, 36350, 39197, 39357,
+	4246, 6080, 7078, 11296, 11383, 11394, 20110, 20193, 20542, 20543, 21233, 21636, 21734, 22384, 23262, 23403, 25098, 31082, 36350, 39197,
+	39357,
 }
 
 // A trouble is the class of a seed's faults.
