@@ -115,11 +115,11 @@ func (c *Cluster) remember() {
 	c.remembered = m.Table()
 }
 
-// viewAddrs calls f with the table or, before there is one, with the table from the data directory. Only the
+// viewAddrs calls f with the table or, until a starting node has replayed its log, with the table from the data directory. Only the
 // addresses may be used: the rest may be stale or uncommitted.
 func (c *Cluster) viewAddrs(f func(t *ownership.Table)) {
 	c.machine.View(func(t *ownership.Table) {
-		if !t.Formed() {
+		if !t.Formed() || (!c.Joined() && t.Index < c.remembered.Index) {
 			t = c.remembered
 		}
 

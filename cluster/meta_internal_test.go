@@ -14,7 +14,7 @@ import (
 func TestKnownAddrs(t *testing.T) {
 	t.Parallel()
 
-	c := &Cluster{id: segue.NodeID{1}, machine: fsm.New(fsm.Hooks{})}
+	c := &Cluster{id: segue.NodeID{1}, machine: fsm.New(fsm.Hooks{}), remembered: ownership.New()}
 	table := c.machine.Table()
 	table.Apply(1, ownership.Genesis{Cluster: "x", ID: ownership.ClusterID{1}, Generation: 1, Shards: 1, Hash: ownership.ShardHash})
 
@@ -44,5 +44,23 @@ func TestKnownAddrs(t *testing.T) {
 
 	if len(tried) != 99 {
 		t.Errorf("%d addresses were tried in the end, want all 99", len(tried))
+	}
+}
+
+// Gossip's first round may fall into the replay of the log. It must not miss a member, because the node joins right after it.
+func TestKnownAddrsDuringAReplay(t *testing.T) {
+	t.Parallel()
+
+	c := &Cluster{id: segue.NodeID{1}, machine: fsm.New(fsm.Hooks{}), remembered: ownership.New()}
+	genesis := ownership.Genesis{Cluster: "x", ID: ownership.ClusterID{1}, Generation: 1, Shards: 1, Hash: ownership.ShardHash}
+
+	c.machine.Table().Apply(1, genesis)
+	c.remembered.Apply(1, genesis)
+	c.remembered.Apply(2, ownership.Join{
+		Node: segue.NodeID{2}, Start: 1, Name: "other", Release: "1", MaxLevel: 1, Addrs: ownership.Addrs{Gossip: "2"},
+	})
+
+	if addrs := c.knownAddrs(); !slices.Equal(addrs, []string{"2"}) {
+		t.Errorf("knownAddrs() = %v, want the member that the data directory names", addrs)
 	}
 }
