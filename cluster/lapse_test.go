@@ -89,11 +89,11 @@ func TestLapseOutlastsTheLeaseUnderANewLeader(t *testing.T) {
 		nodes, sick := startLapse(t, cluster.DefaultLease)
 		mirror := nodes[2]
 
-		time.Sleep(3300 * time.Millisecond) // more than the lapse's margin, and less than the rest of the lease
+		time.Sleep(3300 * time.Millisecond) // simulated: more than the lapse's margin, and less than the rest of the lease
 		sick[0].Store(true)
 		poll(t, "the healthy node leads", func() bool { return mirror.Status().Leader == mirror.ID() })
 		sick[0].Store(false)
-		time.Sleep(cluster.DefaultLease + 2*time.Second)
+		time.Sleep(cluster.DefaultLease + 2*time.Second) // simulated; polling would also accept the takeover of a second lapse
 
 		if owner := mirror.shards()[0].Owner; owner != mirror.ID() {
 			t.Errorf("node %s owns the shard; want its mirror %s", owner, mirror.ID())

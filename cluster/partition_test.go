@@ -164,7 +164,7 @@ func TestStrandedLeaderStepsDownOnTheWordOfALaggingVoter(t *testing.T) {
 		lagging, current := nodes[1], nodes[2]
 
 		bed.network.Delay(func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond })
-		time.Sleep(20 * time.Second) // heartbeats and entries overlap, so each gets a connection
+		time.Sleep(20 * time.Second) // simulated: heartbeats and entries overlap, so each gets a connection
 
 		hosts[leader.host].closed.Store(true)
 		hosts[leader.host].narrowTowards(lagging.host.IP()).Store(true)
@@ -173,9 +173,9 @@ func TestStrandedLeaderStepsDownOnTheWordOfALaggingVoter(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		time.Sleep(time.Second) // the current voter applies the entry
+		time.Sleep(time.Second) // simulated: the current voter applies the entry
 		bed.network.Reject(leader.host, current.host)
-		time.Sleep(20 * time.Second) // covers the leader's decision and an election
+		time.Sleep(20 * time.Second) // simulated: covers the leader's decision and an election
 
 		if now := lagging.Status().Leader; now.IsZero() || now == leader.ID() {
 			t.Errorf("node %s leads; want another than node %s", now, leader.ID())

@@ -17,7 +17,8 @@ const lsofTimeout = 10 * time.Second
 // owner returns the user of the socket that is connected from one address to another. It asks lsof, because macOS has no
 // stable interface for that outside its C library. Unless it runs as root, lsof lists only the sockets of its own user.
 func owner(from, to netip.AddrPort) (int, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), lsofTimeout) //nolint:forbidigo // it serves all requests of a connection
+	// The result is kept for all requests of the connection, so the end of the first one must not cancel the lookup.
+	ctx, cancel := context.WithTimeout(context.Background(), lsofTimeout) //nolint:forbidigo // no request owns the lookup
 	defer cancel()
 
 	out, err := exec.CommandContext(ctx, "/usr/sbin/lsof", "-nPw", "-Fun", fmt.Sprint("-iTCP:", from.Port())).Output()
