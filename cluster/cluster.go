@@ -25,6 +25,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/rpc"
+	"github.com/segue-cluster/segue/internal/file/fsync"
 	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
@@ -144,6 +145,10 @@ func openStore(cfg *Config) (*consensus.Store, error) {
 	s, err := consensus.OpenStore(cfg.DataDir, cfg.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", cfg.DataDir, err)
+	}
+
+	if _, simulated := cfg.Network.(fsync.Needless); simulated {
+		s.SkipSyncs()
 	}
 
 	return s, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/base/runqueue"
 	"github.com/segue-cluster/segue/internal/file/checkpoint"
+	"github.com/segue-cluster/segue/internal/file/fsync"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
@@ -170,9 +171,11 @@ func (c Config) drivesRollouts() bool {
 }
 
 func (n *Node) storageConfig(shared *core.Config) *storage.Config {
+	_, simulated := n.cfg.Network.(fsync.Needless)
 	cfg := &storage.Config{
 		Policy:         n.cfg.policy(),
 		Store:          n.cfg.Store,
+		Simulated:      simulated,
 		Missing:        n.cfg.missingStore(),
 		Announces:      n.cfg.Durability != "",
 		Passivates:     n.cfg.PassivateAfter > 0 || shared.Memory.Usage().Limit > 0,

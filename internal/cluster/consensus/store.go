@@ -157,6 +157,10 @@ func load(dir string, d *disk, logger *slog.Logger) (*Store, error) {
 	return s, nil
 }
 
+// SkipSyncs makes a store on disk return from writes without a sync. It is for simulations, in which no machine loses power.
+// Call it before the store is used.
+func (s *Store) SkipSyncs() { s.disk.db.NoSync, s.disk.db.NoGrowSync = true, true }
+
 // Identity returns the store's record of its node.
 func (s *Store) Identity() Identity { return *s.identity.Load() }
 

@@ -15,3 +15,6 @@ func Dir(path string) error {
 
 	return errors.Join(dir.Sync(), dir.Close())
 }
+
+// Needless is implemented by the network of a simulated machine. That machine never loses power, so its stores skip their syncs.
+type Needless interface{ NeedsNoSync() }

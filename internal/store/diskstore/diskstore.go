@@ -38,6 +38,9 @@ type Options struct {
 	// Salvage opens an existing file for reading only, even if its last commit or its log is
 	// damaged. Reads may then miss the newest writes.
 	Salvage bool
+
+	// NoSync skips the syncs of writes. It is for simulations, in which no machine loses power.
+	NoSync bool
 }
 
 // A Store is an open file. One process at a time can open it.

@@ -32,7 +32,7 @@ type logSettings struct {
 }
 
 func defaultLogSettings(opts Options) logSettings {
-	settings := logSettings{after: logAfter, segmentBytes: segmentBytes, entryBytes: entryBytes, open: openLogFile}
+	settings := logSettings{after: logAfter, segmentBytes: segmentBytes, entryBytes: entryBytes, open: opts.openLogFile}
 	if opts.MaxBytes > 0 {
 		settings.after = math.MaxInt // no log: it could acknowledge writes that do not fit in the file
 	}

@@ -338,7 +338,7 @@ func TestFailingLog(t *testing.T) {
 			return nil, syscall.ENOSPC
 		}
 
-		f, err := openLogFile(path)
+		f, err := Options{}.openLogFile(path)
 
 		return failingFile{f, &fail}, err
 	}

@@ -27,18 +27,28 @@ const (
 func logPaths(path string) [2]string { return [2]string{path + ".log0", path + ".log1"} }
 
 // A dataFile syncs its data but, where possible, not its timestamps.
-type dataFile struct{ *os.File }
+type dataFile struct {
+	*os.File
+
+	noSync bool
+}
 
 // Sync implements [types.WritableFile].
-func (f dataFile) Sync() error { return syncData(f.File) }
+func (f dataFile) Sync() error {
+	if f.noSync {
+		return nil
+	}
 
-func openLogFile(path string) (types.WritableFile, error) {
+	return syncData(f.File)
+}
+
+func (o Options) openLogFile(path string) (types.WritableFile, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
 
-	return dataFile{f}, nil
+	return dataFile{f, o.NoSync}, nil
 }
 
 // A logFile appends segments to one file.

@@ -81,7 +81,7 @@ func Open(path string, opts Options) (*Store, error) {
 func open(path string, opts Options, file *flock.File) (*bbolt.DB, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
 		Timeout: lockTimeout, PageSize: pageSize, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true,
-		ReadOnly: opts.Salvage, MaxSize: opts.MaxBytes, OpenFile: file.Open,
+		ReadOnly: opts.Salvage, MaxSize: opts.MaxBytes, OpenFile: file.Open, NoSync: opts.NoSync, NoGrowSync: opts.NoSync,
 	})
 	if err != nil && !errors.Is(err, berrors.ErrTimeout) {
 		if _, damage := readMeta(path); damage != nil { // bbolt has no typed error for a short file

@@ -90,6 +90,9 @@ func (l *link) Sync(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// NeedsNoSync implements [fsync.Needless].
+func (*link) NeedsNoSync() {}
+
 // Listen opens a stream listener.
 func (l *link) Listen(addr string) (net.Listener, error) {
 	if l.down.Load() {

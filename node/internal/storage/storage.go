@@ -24,6 +24,8 @@ type Config struct {
 	Policy *durable.Policy
 	// Store replaces the embedded store; optional.
 	Store store.Store
+	// Simulated makes the embedded store skip its syncs.
+	Simulated bool
 	// Missing is set if the node lacks a store that its deployment requires; see [durable.Fitness].
 	Missing error
 	// Announces is set if the node tells its peers its policy even without a store.

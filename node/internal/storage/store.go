@@ -48,7 +48,7 @@ func (s *Subsystem) openStore(cfg *Config, c *core.Subsystem) (target store.Stor
 		path := filepath.Join(c.DataDir, StoreFile)
 
 		// Without mirrors, only the original files can have the missing writes, so the node does not start.
-		s.file, err = diskstore.Open(path, diskstore.Options{})
+		s.file, err = diskstore.Open(path, diskstore.Options{NoSync: cfg.Simulated})
 		s.recovered = errors.Is(err, store.ErrDamaged) && hasMirrors(c.Kinds)
 		if s.recovered {
 			s.file, err = durable.Recover(context.Background(), path, c.Log, err) //nolint:forbidigo // New has no context
