@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/manual"
 	"github.com/segue-cluster/segue/internal/text/input"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 )
@@ -41,7 +42,8 @@ func newRolloutStart(a *app) *cobra.Command {
 		Use:   "start --to RELEASE",
 		Short: "Start a rollout",
 		Long: "Move shards to a release in stages while serving requests. Nodes of that release must already be\n" +
-			"members. One rollout runs at a time.\n\n" +
+			"members. One rollout runs at a time. If those nodes have begun one by themselves, it is rolled back\n" +
+			"first, unless it has already moved every shard.\n\n" +
 			"The old nodes mirror the new ones until the bake period ends or they stop. Until then an undo\n" +
 			"transfers no state, a crash of a new node loses none, and each write is converted and mirrored.\n\n" +
 			gatesHelp,
@@ -78,8 +80,7 @@ func newRolloutStart(a *app) *cobra.Command {
 				req.RequestID = newRequestID()
 			}
 
-			return a.beginExtending(cmd.Context(), watch, req.RequestID,
-				func(ctx context.Context, c *admin.Client) (admin.Rollout, error) { return c.StartRollout(ctx, req) })
+			return a.beginExtending(cmd.Context(), watch, req.RequestID, startOf(req))
 		},
 	}
 	f := cmd.Flags()
@@ -102,6 +103,15 @@ func newRolloutStart(a *app) *cobra.Command {
 	watch.add(cmd)
 
 	return cmd
+}
+
+// startOf returns the function that sends a request.
+//
+// Kept for 0.7.0: its nodes refuse the request during an automatic rollout, which those of a later release take over by themselves.
+func startOf(req admin.StartRequest) func(context.Context, *admin.Client) (admin.Rollout, error) {
+	return func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
+		return manual.Starter{Begin: c.StartRollout, List: c.Rollouts}.Start(ctx, req)
+	}
 }
 
 func checkStartFlags(cmd *cobra.Command, req *admin.StartRequest, bake time.Duration) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/manual"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/release/gates"
 	"github.com/segue-cluster/segue/node/internal/release/hooks"
@@ -121,7 +122,13 @@ func ledgerOf(l *ownership.Ledger) admin.Ledger {
 }
 
 // StartRollout implements [httpapi.AdminBackend].
-func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro admin.Rollout, err error) {
+func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
+	list := func(context.Context) ([]admin.Rollout, error) { return b.Rollouts(), nil }
+
+	return manual.Starter{Begin: b.startRequested, List: list}.Start(ctx, r)
+}
+
+func (b *Backend) startRequested(ctx context.Context, r admin.StartRequest) (ro admin.Rollout, err error) {
 	var (
 		repeated bool
 		warnings []string

@@ -154,6 +154,8 @@ func (v *View) begin(record *rights.Record, verdict *notes.Verdict) Decision {
 	case busy:
 		return hold(Wait, "waiting for the end of rollout %d to release %s; to end it now: segue rollout abort %d",
 			active.Revision, active.Target(), active.Revision)
+	case interrupted && attempt.Successor == release && successorWaits(t, attempt):
+		return hold(Wait, "an operator has taken over rollout %d; waiting for: segue rollout start --to %s", attempt.Revision, release)
 	case interrupted && !v.redeployed(attempt):
 		return reject("%s", approval.Explain(t, verdict))
 	case !interrupted && last != nil && last.To != release && uint64(self.Inc) < last.Since && self.Inc < firstJoin(t, last.To):
