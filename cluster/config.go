@@ -81,6 +81,9 @@ type Config struct {
 	// Voters sets the cluster's target number of voters when this node joins: 1, 3 or 5. Default: unchanged; a new
 	// cluster begins with Expect.
 	Voters int
+	// GrowVoters makes this node, as the leader, give three voters to a cluster that one node formed, once it has three
+	// members. It has no effect if a node has set Voters.
+	GrowVoters bool
 	// Shards of a new cluster. Default [DefaultShards].
 	Shards uint32
 	// DataDir holds the Raft log. Default: none, so every start is a new node.

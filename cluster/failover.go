@@ -80,7 +80,7 @@ func (d declarer) slowestVoter() (longest time.Duration) {
 	ids := voterIDs(d.c.raft)
 
 	d.c.machine.View(func(t *ownership.Table) {
-		if len(ids) < voters.Wanted(t) {
+		if len(ids) < voters.Wanted(t, d.c.cfg.GrowVoters) {
 			ids = slices.DeleteFunc(sorted(t.Members), func(id segue.NodeID) bool { return t.Members[id].Fenced })
 		}
 

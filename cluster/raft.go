@@ -64,7 +64,7 @@ func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
 
 // Wanted returns the target number of voters.
 func (c *Cluster) Wanted() (n int) {
-	c.machine.View(func(t *ownership.Table) { n = voters.Wanted(t) })
+	c.machine.View(func(t *ownership.Table) { n = voters.Wanted(t, c.cfg.GrowVoters) })
 
 	return n
 }

@@ -127,7 +127,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		return voters.Action{}, even, false
 	}
 
-	view.Wanted, view.Standbys = voters.Wanted(view.Table), voters.Standbys
+	view.Wanted, view.Standbys = voters.Wanted(view.Table, v.c.cfg.GrowVoters), voters.Standbys
 	v.markMissing(ctx, &view, timeout, even)
 
 	action = v.config.Next(view)

@@ -367,7 +367,7 @@ func TestUnanswered(t *testing.T) {
 
 func TestWanted(t *testing.T) {
 	for expect, want := range []int{1, 1, 1, 3, 3, 5, 5, 5} {
-		if got := voters.Wanted(&ownership.Table{Expect: uint8(expect)}); got != want {
+		if got := voters.Wanted(&ownership.Table{Expect: uint8(expect)}, false); got != want {
 			t.Errorf("Wanted() of %d nodes = %d, want %d", expect, got, want)
 		}
 	}

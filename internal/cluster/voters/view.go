@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -46,11 +47,14 @@ type View struct {
 }
 
 // Wanted returns the target number of voters, rounded down to 1, 3 or 5. It is the number most recently configured
-// by a joining node, or else the number of nodes that formed the cluster.
-func Wanted(t *ownership.Table) int {
-	n := t.Voters
-	if n == 0 {
-		n = t.Expect
+// by a joining node, or else the number of nodes that formed the cluster. If that is one and grow is set, it is three
+// while the cluster has as many members.
+func Wanted(t *ownership.Table, grow bool) int {
+	const tolerant = 3 // the fewest voters that survive a failure
+
+	n := cmp.Or(t.Voters, t.Expect)
+	if grow && t.Voters == 0 && len(t.Members) >= tolerant {
+		n = max(n, tolerant)
 	}
 
 	return odd(min(int(n), ownership.MaxVoters))
