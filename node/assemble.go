@@ -26,7 +26,12 @@ import (
 )
 
 // open creates the cluster and the subsystems. It closes what it has opened if it fails.
-func (n *Node) open(shared *core.Config) error {
+func (n *Node) open() error {
+	shared, err := n.coreConfig()
+	if err != nil {
+		return err
+	}
+
 	stored := n.storageConfig(shared)
 
 	if err := n.openCluster(shared, stored); err != nil {
@@ -45,7 +50,7 @@ func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
 	checkpoints, err := checkpoint.Open(n.cfg.DataDir, n.cluster.ID(), n.log)
 
 	// The siblings are checked before the store creates a file that would count as state.
-	if err := errors.Join(err, n.guardSiblings()); err != nil {
+	if err := errors.Join(err, cmp.Or(n.guardSiblings(), n.guardFormation())); err != nil {
 		return err
 	}
 
@@ -67,6 +72,7 @@ func (n *Node) assemble(shared *core.Config, stored *storage.Config) error {
 	c.Metrics.Registry.MustRegister(metrics.DroppedLogLines(n.droppedLogLines))
 	c.AddTask("settings", n.reloadOnHangup)
 	c.AddLoop(n.warnOfIgnoredShards)
+	c.AddLoop(n.occupyDataDir)
 
 	if n.cfg.NotifySocket != "" {
 		c.AddTask("notify", n.notify)
@@ -223,8 +229,8 @@ func (n *Node) operateConfig() *operate.Config {
 		Machine:        n.cfg.Machine,
 		Terms:          n.cfg.terms(),
 		SuccessorWait:  n.cfg.SuccessorWait,
-		Ephemeral:      n.cfg.EphemeralDataDir,
-		Checkpoint:     n.cfg.Checkpoint,
+		Deletion:       n.deletion(),
+		Checkpoint:     n.cfg.checkpoints(),
 		CheckpointDir:  n.cfg.checkpointDir(),
 		Backups:        n.cfg.backupPolicy(),
 		Protection:     n.cfg.protection(),

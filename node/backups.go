@@ -24,7 +24,7 @@ const (
 const maxBackupKeep = 1000
 
 // BackupPolicy configures the backups that the cluster takes by itself: before each rollout, before a restore replaces processes, and
-// optionally at an interval. They are on with --production, or if any field but Off is set.
+// optionally at an interval. A volatile node takes them only if a field other than Off is set.
 type BackupPolicy struct {
 	// Dir holds the backups, unencrypted, in a subdirectory for each cluster. Nodes may share it. Default: "backups" in Config.DataDir.
 	Dir string
@@ -41,8 +41,7 @@ type BackupPolicy struct {
 func backupFlags(p *BackupPolicy, f *flag.FlagSet) {
 	f.StringVar(&p.Dir, "backup-dir", "", "`directory` for the cluster's own backups (default: backups in --data-dir)")
 	f.DurationVar(&p.Every, "backup-every", 0, "`time` between scheduled backups (default: only before rollouts and restores)")
-	f.Var((*backupRetention)(p), "backup-keep", "how many backups are kept and for how long, as `count[,age]`, or off "+
-		"(default: 5,7d with --production or another backup setting, else off)")
+	f.Var((*backupRetention)(p), "backup-keep", "how many backups are kept and for how long, as `count[,age]`, or off (default: 5,7d)")
 }
 
 // backupRetention is the flag --backup-keep.
@@ -104,7 +103,7 @@ func (c Config) validBackups() error {
 		errs = append(errs, fmt.Errorf("backup-every is %v: give at least 1m, and at most the age in backup-keep, %v", p.Every, maxAge))
 	}
 
-	if p.requested() && p.Dir == "" && c.DataDir == "" && len(c.Kinds) > 0 {
+	if p.requested() && p.Dir == "" && c.lacksDataDir() && len(c.Kinds) > 0 {
 		errs = append(errs, errors.New("backups need a directory: set data-dir or backup-dir"))
 	}
 
@@ -119,7 +118,7 @@ func (c Config) backupPolicy() archive.Policy {
 		p.Dir = filepath.Join(c.DataDir, "backups")
 	}
 
-	if p.Dir != "" && len(c.Kinds) > 0 && (b.requested() || (c.production && !b.Off)) {
+	if p.Dir != "" && len(c.Kinds) > 0 && (b.requested() || (!c.Volatile && !b.Off)) {
 		p.Keep, p.Every = cmp.Or(b.Keep, DefaultBackupKeep), b.Every
 	}
 

@@ -72,6 +72,7 @@ func (n *Node) openCluster(shared *core.Config, stored *storage.Config) error {
 		JoinListsAll:       n.cfg.FormAgain > 0,
 		Terms:              n.cfg.terms(),
 		Voters:             n.cfg.Voters,
+		GrowVoters:         !n.cfg.Volatile,
 		Shards:             n.cfg.Shards,
 		DataDir:            n.cfg.DataDir,
 		Keeper:             len(shared.Kinds.Kinds) == 0,

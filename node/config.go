@@ -72,7 +72,9 @@ type Config struct {
 	// cookie or refused the connection. Default: 1 without Join; otherwise 0, which only joins.
 	Expect int
 	// DataDir holds the Raft log, the embedded store, checkpoints, retained copies and, by default,
-	// the cluster's own backups. Default: none; every start is a new node.
+	// the cluster's own backups. It is required unless all kinds are in a shared Store or the node is Volatile; without it, every
+	// start is a new node. Default, only for a Config from [LoadConfig]: a numbered directory for the cluster in
+	// $STATE_DIRECTORY, or else in $XDG_STATE_HOME/segue or ~/.local/state/segue.
 	DataDir string
 
 	// # Serve operators and clients
@@ -80,11 +82,13 @@ type Config struct {
 	// Ops serves health probes and metrics, Gateway the HTTP/JSON call gateway, and Admin
 	// the admin API and dashboard. Admin may also be unix:///path. Default: not served.
 	Ops, Gateway, Admin string
-	// AdminToken and GatewayToken are the bearer tokens that clients must send. AdminToken
-	// is required unless Admin is a loopback address or a unix socket. Without a token, a loopback
+	// AdminToken and GatewayToken are the bearer tokens that clients must send. Each
+	// is required unless its address is on loopback or a unix socket. Without a token, a loopback
 	// address serves only this user and root. During a rotation, these and AdminReadToken may
 	// hold two tokens, one on each line.
 	AdminToken, GatewayToken string
+	// GatewayNoToken opens Gateway to everyone who can reach it. It excludes GatewayToken.
+	GatewayNoToken bool
 	// AdminReadToken is a second token for Admin, which can neither change the cluster nor read
 	// process state. It requires AdminToken. Default: none.
 	AdminReadToken string
@@ -102,17 +106,20 @@ type Config struct {
 
 	// # Protect state
 	//
-	// Mirrors applies to kinds that lack the option [Mirrors] and are not in a shared store: 0 or 1. Default: 0.
+	// Volatile turns off the defaults that protect state: Mirrors, Durability, Checkpoint, Backups, AutoRollout and its gates
+	// "answers" and "resources", the default DataDir, and three Voters. Each can still be set. Without them, a crash loses state.
+	Volatile bool
+	// Mirrors applies to kinds that lack the option [Mirrors] and are not in a shared store: 1 or [NoMirrors]. Default: 1.
 	// If it is 1 and all kinds are then mirrored, empty shards have mirrors too, which protects their first write.
 	Mirrors int
-	// Durability applies to kinds without the option [Durable]. Default: off.
+	// Durability applies to kinds without the option [Durable]. Default: [DurabilitySync].
 	Durability Durability
 	// AsyncBound is the time span of acknowledged writes that a crash may lose with
 	// [DurabilityAsync]. Default [DefaultAsyncBound].
 	AsyncBound time.Duration
-	// Checkpoint makes a stopping node write its state to DataDir if no node is left to take
+	// Checkpoint makes a stopping node write the state that is not durable to DataDir if no node is left to take
 	// it; the next start restores it. If other hosts remain and the drain fails, a checkpoint
-	// is written even without this setting.
+	// is written even without this setting. Default: on.
 	Checkpoint bool
 	// Backups configures the backups that the cluster takes by itself.
 	Backups BackupPolicy
@@ -129,8 +136,10 @@ type Config struct {
 	// # Deploy a release
 	//
 	// AutoRollout makes a deployment of this release a staged rollout. A node that joins while
-	// another release owns the shards stays unready until the rollout lets it become ready. Default: off.
+	// another release owns the shards stays unready until the rollout lets it become ready. Default: on.
 	AutoRollout bool
+	// NoAutoRollout turns that default off, so that a rollout begins only with "segue rollout start".
+	NoAutoRollout bool
 	// Rollout configures AutoRollout.
 	Rollout RolloutPolicy
 	// ConfigRevision identifies the configuration with which Release is deployed. It must be the same on
@@ -189,7 +198,7 @@ type Config struct {
 	// Cluster is the name of the cluster. Default: App.
 	Cluster string
 	// Voters is the desired number of Raft voters: 1, 3 or 5. The most recently joined node
-	// that sets it decides. Default: the number of nodes that formed the cluster.
+	// that sets it decides. Default: the number of nodes that formed the cluster, but at least three if there are as many.
 	Voters int
 	// Shards is the number of shards of a new cluster. Default: [cluster.DefaultShards].
 	Shards uint32
@@ -286,8 +295,11 @@ type Config struct {
 	defaultShards   bool // LoadConfig found no shards setting and filled in the default
 	fenceAfterUnset bool // LoadConfig found no fence-after and filled in the default
 
-	production        bool // LoadConfig applied --production
-	impliedCheckpoint bool // Checkpoint was set by --production, not explicitly
+	production   bool // --production
+	noCheckpoint bool // --checkpoint=false
+	noResources  bool // --rollout-resources=false
+
+	stateHome string // holds the default data directories; "" if the node has none
 
 	helmRelease string // "NAMESPACE/RELEASE" if the Helm chart runs the node
 
@@ -295,7 +307,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c = c.inRehearsal().inDevelopment()
+	c = c.inRehearsal().inDevelopment().protected()
 	c.FenceEarly = c.FenceEarly || c.FenceAfter == 0 || (c.fenceAfterUnset && c.FenceAfter == cluster.DefaultFenceAfter)
 
 	for _, s := range [...]struct {

@@ -45,7 +45,7 @@ func (c Config) inDevelopment() Config {
 		GatewayToken: c.GatewayToken, GatewayKindTokens: c.GatewayKindTokens,
 		GatewayMaxBody: c.GatewayMaxBody, GatewayOrigins: c.GatewayOrigins,
 		Takeover: mode.Takeover, NotifySocket: mode.Notify, CookieFile: mode.Cookie,
-		DataDir: mode.DataDir, Checkpoint: true, Durability: cmp.Or(c.Durability, DurabilitySync),
+		Volatile: true, DataDir: mode.DataDir, Checkpoint: true, Durability: cmp.Or(c.Durability, DurabilitySync),
 		AsyncBound: c.AsyncBound, PassivateAfter: c.PassivateAfter, CallTimeout: c.CallTimeout, DrainTimeout: devDrainTimeout,
 		PackIdle: c.PackIdle, NoCPUAdmission: c.NoCPUAdmission,
 		WallClock: c.WallClock,

@@ -17,7 +17,7 @@ type Durability string
 
 // The levels. Timers, undelivered messages and request IDs are stored with the state.
 const (
-	// DurabilityOff keeps state in memory only, as the zero value does. Setting it explicitly also allows nodes
+	// DurabilityOff keeps state in memory only. Unlike the default of a volatile node, it also allows nodes
 	// with a store to hand their durable state to this node.
 	DurabilityOff Durability = "off"
 	// DurabilityAsync stores turns in the background. A crash loses at most the writes of the last
@@ -59,7 +59,7 @@ func (d Durability) level() (handoff.Durability, error) {
 
 func durabilityFlags(c *Config, f *flag.FlagSet) {
 	f.StringVar((*string)(&c.Durability), "durability", "",
-		"`level` at which state is written to the store: off, async or sync; for kinds that set none (default: off)")
+		"`level` at which state is written to the store: off, async or sync; for kinds that set none (default: sync)")
 	f.BoolVar(&c.RequireSharedStore, "require-shared-store", false,
 		"stay unready unless the program has opened a shared store, such as PostgreSQL")
 	f.DurationVar(&c.AsyncBound, "async-bound", DefaultAsyncBound, "`time` span of writes that a crash may lose with async durability")
@@ -105,7 +105,7 @@ func (c Config) missingStore() error {
 // checkpointDir returns the directory to which a stop of all nodes writes a checkpoint. It is "" if the settings ask for
 // none, or if every kind is durable.
 func (c Config) checkpointDir() string {
-	if c.Checkpoint && c.policy().HasVolatile() {
+	if c.checkpoints() && c.policy().HasVolatile() {
 		return c.DataDir
 	}
 
@@ -129,7 +129,7 @@ func (c Config) validDurability() error {
 	switch storage := c.policy().Storage; {
 	case storage == ownership.StorageNone && c.PassivateAfter > 0 && len(c.Kinds) > 0:
 		errs = append(errs, errors.New("passivate-after is set, but no kind is durable; set durability to sync or async"))
-	case storage == ownership.StorageLocal && c.DataDir == "":
+	case storage == ownership.StorageLocal && c.lacksDataDir() && c.Volatile: // any other node is refused by validDataDir
 		errs = append(errs, errors.New("durability needs a data-dir to store state in, or a shared Config.Store"))
 	case storage == ownership.StorageNone && c.Store != nil && c.Durability == "" && len(c.Kinds) > 0:
 		errs = append(errs,

@@ -104,6 +104,7 @@ func (c *nodes) block(protocol string) {
 func local(cfg node.Config) node.Config {
 	cfg.App, cfg.Release = cmp.Or(cfg.App, "test"), cmp.Or(cfg.Release, "1.0.0")
 	cfg.Bind, cfg.Data = cmp.Or(cfg.Bind, "127.0.0.1:0"), cmp.Or(cfg.Data, "127.0.0.1:0")
+	cfg.Volatile = true
 
 	return cfg
 }

@@ -20,11 +20,11 @@ type settingGroup struct {
 // settingGroups returns each setting once. The first group has those of docs/guides/production.md.
 func settingGroups() []settingGroup {
 	return []settingGroup{
-		{"Run in production", []string{"production", "durability", "cookie-file", "data-dir", "bind", "join", "expect", "ops", "admin"}},
+		{"Run in production", []string{"cookie-file", "data-dir", "bind", "join", "expect", "ops", "admin", "production"}},
 		{"Configure and monitor", []string{"config", "log-level", "log-format", "webhook", "webhook-token-file"}},
 		{"Control access", []string{"admin-token-file", "admin-read-token-file", "tls-cert-file", "tls-key-file"}},
 		{"Serve the JSON gateway", []string{
-			"gateway", "gateway-token-file", "gateway-kind-tokens-file", "gateway-origins", "gateway-max-body",
+			"gateway", "gateway-token-file", "gateway-kind-tokens-file", "gateway-no-token", "gateway-origins", "gateway-max-body",
 		}},
 		{"Deploy a release", []string{
 			"auto-rollout", "config-revision", "rollout-stages", "rollout-stage-time", "rollout-bake",
@@ -34,7 +34,9 @@ func settingGroups() []settingGroup {
 		{"Call hooks during a rollout", []string{
 			"hook-before-move", "hook-after-finalize", "hook-after-rollback", "hook-token-file", "hook-timeout",
 		}},
-		{"Protect state", []string{"mirrors", "async-bound", "checkpoint", "ephemeral-data-dir", "require-shared-store"}},
+		{"Protect state", []string{
+			"durability", "async-bound", "mirrors", "checkpoint", "ephemeral-data-dir", "require-shared-store", "volatile",
+		}},
 		{"Take and rehearse backups", []string{"backup-keep", "backup-every", "backup-dir", "rehearsal-only"}},
 		{"Name and reach a node", []string{"name", "zone", "machine", "advertise", "data", "advertise-data-port"}},
 		{"Form a cluster", []string{"cluster", "voters", "shards", "form-again", "ignore-silent-seeds", "ignore-foreign-seeds"}},
@@ -89,7 +91,7 @@ func (h help) example() []string {
 	}
 
 	for _, part := range [...]string{
-		"production", "durability async", "cookie-file cookie", "data-dir data", "bind 10.0.0.1:7946",
+		"cookie-file cookie", "data-dir data", "bind 10.0.0.1:7946",
 		"join 10.0.0.1,10.0.0.2,10.0.0.3", "expect 3", "ops 10.0.0.1:7951", "admin " + mainAdmin,
 	} {
 		parts = append(parts, "--"+h.prefix+part)

@@ -34,6 +34,8 @@ type settings struct {
 	fromFlag, fromSource map[string]bool
 	assigned             map[string]bool // settings that any source has set
 	home                 string          // for "~" in paths
+	stateDirectory       string          // $STATE_DIRECTORY
+	xdgStateHome         string          // $XDG_STATE_HOME
 	legacyPaths          []legacyPath
 	ignored              ignored
 }
@@ -50,8 +52,8 @@ type settings struct {
 // themselves and have no flags. A file named by a flag or a variable overrides them. NOTIFY_SOCKET
 // is read for systemd, and SEGUE_HELM_RELEASE for the Helm chart, whose commands the node's advice then names.
 //
-// With --production, the defaults are mirrors, checkpoints, and automatic rollouts with traffic and all gates.
-// [Config.Validate] then also refuses a public gateway without a token, and a missing data directory.
+// STATE_DIRECTORY, XDG_STATE_HOME and HOME give the default of [Config].DataDir. With --production there is no such default,
+// and --rollout-traffic is on. A field whose setting is absent keeps its zero value, which selects its default.
 //
 // An unknown flag or key is an error. An unknown variable is an error only if it looks like a
 // misspelled setting, because Kubernetes and other programs also define SEGUE_* variables.
@@ -79,8 +81,13 @@ func loadSettings(args, environ []string, output io.Writer) (Config, error) {
 	s := newSettings()
 
 	for _, kv := range environ {
-		if home, ok := strings.CutPrefix(kv, "HOME="); ok {
-			s.home = home
+		switch name, value, _ := strings.Cut(kv, "="); name {
+		case "HOME":
+			s.home = value
+		case "STATE_DIRECTORY":
+			s.stateDirectory = value
+		case "XDG_STATE_HOME":
+			s.xdgStateHome = value
 		}
 	}
 
@@ -138,6 +145,7 @@ func newSettings() *settings {
 	f.StringVar(&s.adminReadToken.file, "admin-read-token-file", "",
 		"`file` with a read-only token for --admin, which cannot read state; or set SEGUE_ADMIN_READ_TOKEN")
 	f.StringVar(&s.gatewayToken.file, "gateway-token-file", "", "`file` with the bearer token for --gateway; or set SEGUE_GATEWAY_TOKEN")
+	f.BoolVar(&c.GatewayNoToken, "gateway-no-token", false, "let everyone who can reach --gateway call any handler")
 	f.StringVar(&s.kindTokensFile, "gateway-kind-tokens-file", "",
 		"`file` with tokens for --gateway that reach only some kinds, in lines such as: TOKEN cart,order")
 	f.StringVar(&c.GateCredentialsFile, "gate-credentials-file", "",
@@ -155,16 +163,9 @@ func newSettings() *settings {
 		"form a new cluster even if an address of --join does not respond; risks a second cluster")
 	f.BoolVar(&c.IgnoreForeignSeeds, "ignore-foreign-seeds", false,
 		"form a new cluster even if an address of --join has a different cookie or cluster name")
-	f.IntVar(&c.Voters, "voters", 0, "desired `number` of Raft voters: 1, 3 or 5 (default: as many as formed the cluster)")
+	f.IntVar(&c.Voters, "voters", 0, "desired `number` of Raft voters: 1, 3 or 5 (default: 3, or 5 if five nodes formed the cluster)")
 	f.UintVar(&s.shards, "shards", cluster.DefaultShards, "`number` of shards of a new cluster")
-	f.StringVar(&c.DataDir, "data-dir", "",
-		"`directory` for the Raft log, durable state and checkpoints (default: none, every start is a new node)")
-	f.BoolVar(&c.EphemeralDataDir, "ephemeral-data-dir", false,
-		"--data-dir is deleted with the pod or container, so shards that have another copy do not wait for it")
-	f.BoolVar(&c.Checkpoint, "checkpoint", false, "save state to --data-dir when the whole cluster stops")
-	f.IntVar(&c.Mirrors, "mirrors", 0, "`number` of mirrors for kinds that set none and are not in a shared store: 0 or 1 (default: 0)")
-	f.BoolVar(&c.production, "production", false,
-		"default to mirrors, checkpoints, backups, and automatic rollouts with traffic and all gates; refuse unsafe settings")
+	protectionFlags(c, f)
 	durabilityFlags(c, f)
 	backupFlags(&c.Backups, f)
 	f.BoolVar(&c.PackIdle, "pack-idle", false, "encode idle states even without memory pressure; their slices lose spare capacity")
@@ -184,6 +185,19 @@ func newSettings() *settings {
 	})
 
 	return s
+}
+
+func protectionFlags(c *Config, f *flag.FlagSet) {
+	f.StringVar(&c.DataDir, "data-dir", "",
+		"`directory` for state, backups and the Raft log (default: in $STATE_DIRECTORY, $XDG_STATE_HOME/segue or ~/.local/state/segue)")
+	f.BoolVar(&c.EphemeralDataDir, "ephemeral-data-dir", false,
+		"--data-dir is deleted with the pod or container, so shards that have another copy do not wait for it")
+	f.BoolVar(&c.Checkpoint, "checkpoint", false, "save the state that is not durable when the whole cluster stops (default true)")
+	f.IntVar(&c.Mirrors, "mirrors", 0, "`number` of mirrors for kinds that set none and are not in a shared store: 0 or 1 (default: 1)")
+	f.BoolVar(&c.Volatile, "volatile", false,
+		"keep state only in memory, where a crash loses it: by default no data directory, durability, mirrors, checkpoints, "+
+			"backups or automatic rollouts, and as many voters as formed the cluster")
+	f.BoolVar(&c.production, "production", false, "turn on --rollout-traffic, and require an explicit --data-dir or a shared store")
 }
 
 func timingFlags(f *flag.FlagSet, c *Config) {
@@ -213,7 +227,7 @@ func (s *settings) finish(output io.Writer) error {
 		}
 	}
 
-	s.applyProduction()
+	optOutErr := s.applyOptOuts()
 	s.cfg.fenceAfterUnset = !s.assigned["fence-after"]
 	s.cfg.GatewayOrigins = input.List(s.origins)
 	s.cfg.Bind = withGossipPort(s.cfg.Bind)
@@ -227,7 +241,7 @@ func (s *settings) finish(output io.Writer) error {
 	s.cfg.loadedLog.logger = s.cfg.Logger
 
 	if formatErr != nil {
-		return errors.Join(levelErr, formatErr)
+		return errors.Join(optOutErr, levelErr, formatErr)
 	}
 
 	for _, p := range s.legacyPaths {
@@ -236,7 +250,7 @@ func (s *settings) finish(output io.Writer) error {
 
 	s.ignored.warn(s.cfg.Logger, s.variables())
 
-	return errors.Join(levelErr, s.certify())
+	return errors.Join(optOutErr, levelErr, s.certify())
 }
 
 // certify loads the certificate of the HTTP listeners, if one is configured.

@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
+	"github.com/segue-cluster/segue/node/internal/datadir"
 	"github.com/segue-cluster/segue/node/internal/operate"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/release"
@@ -38,6 +39,7 @@ type Node struct {
 	operate *operate.Subsystem
 
 	cluster *cluster.Cluster
+	dir     *datadir.Dir // nil unless the node has found its data directory by itself
 
 	cfg  Config
 	log  *slog.Logger
@@ -73,7 +75,6 @@ func New(cfg Config) (*Node, error) {
 
 	cfg = cfg.withDefaults()
 	cfg.Release = releasename.Join(cfg.Release, cfg.ConfigRevision)
-	cfg.Checkpoint = cfg.Checkpoint && cfg.DataDir != "" // --production needs no directory beside a shared store
 	isolate(&cfg)
 	cfg.Kinds = cfg.mirroredKinds()
 
@@ -92,19 +93,17 @@ func New(cfg Config) (*Node, error) {
 	n.name = segue.NodeName{App: cfg.App, Release: cfg.Release, Host: hostPart(&cfg)}
 	n.connLimiter = httpapi.NewLobby(httpapi.OpenFiles(), n.log)
 
-	shared, err := n.coreConfig()
-	if err != nil {
-		return nil, err
-	}
-
-	for _, step := range [...]func() error{n.inherit, n.listen, func() error { return n.open(shared) }} {
+	for _, step := range [...]func() error{n.findDataDir, n.inherit, n.listen, n.open} {
 		if err := step(); err != nil {
 			n.http.close()
 			n.closeSockets()
+			n.releaseDataDir(false)
 
 			return nil, fmt.Errorf("node: %w", err)
 		}
 	}
+
+	n.logVolatility()
 
 	return n, nil
 }

@@ -14,12 +14,14 @@ func (c Config) inRehearsal() Config {
 	l := c.loaded
 	c.Store, c.RequireSharedStore = nil, false
 	c.DataDir, c.Backups = l.DataDir, BackupPolicy{Off: true}
+	c.Volatile = true // a default data directory would hold the real cluster's state
 	c.Cookie, c.CookieFile = l.Cookie, l.CookieFile
 	c.AdminToken, c.AdminReadToken = l.AdminToken, l.AdminReadToken
 	c.GatewayToken, c.GatewayKindTokens = l.GatewayToken, l.GatewayKindTokens
 	c.Bind, c.Data = l.Bind, l.Data
 	c.Advertise, c.AdvertiseDataPort = l.Advertise, l.AdvertiseDataPort
 	c.Admin, c.Gateway = l.Admin, l.Gateway
+	c.GatewayNoToken = l.GatewayNoToken
 	c.Ops, c.TLS = l.Ops, l.TLS
 	c.Webhook, c.WebhookTokenFile = l.Webhook, l.WebhookTokenFile
 	c.Join = l.Join

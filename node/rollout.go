@@ -36,8 +36,8 @@ type RolloutPolicy struct {
 	Stages []int
 	// StageTime is how long the gates observe each stage. Default [DefaultRolloutStageTime].
 	StageTime time.Duration
-	// Gates are as in [admin.StartRequest]. Default, if nil: "errors" and "latency". An empty
-	// slice that is not nil means no gates. Without AutoRollout only "answers" applies: the node
+	// Gates are as in [admin.StartRequest]. Default, if nil: "answers", "errors", "latency" and "resources"; for a volatile
+	// node, "errors" and "latency". An empty slice that is not nil means no gates. Without AutoRollout only "answers" applies: the node
 	// then stays unready until its release has passed that gate.
 	Gates []string
 	// Bake is how long the gates can still roll the release back after the last shard has moved, or

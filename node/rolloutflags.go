@@ -14,14 +14,14 @@ import (
 // rolloutFlags defines the settings of automatic rollouts and of hooks.
 func rolloutFlags(f *flag.FlagSet, c *Config) {
 	f.BoolVar(&c.AutoRollout, "auto-rollout", false,
-		"stay unready until this release has passed a staged rollout, which its nodes start themselves")
+		"stay unready until this release has passed a staged rollout, which its nodes start themselves (default true)")
 	f.StringVar(&c.ConfigRevision, "config-revision", "",
 		"`text` that identifies this deployment's configuration; a change makes a new release, VERSION+cfg.TEXT")
 	f.Func("rollout-stages", "cumulative `percentages` of shards for --auto-rollout (default 5,50,100)", c.Rollout.addStages)
 	f.DurationVar(&c.Rollout.StageTime, "rollout-stage-time", DefaultRolloutStageTime,
 		"`time` for which gates observe each stage of --auto-rollout")
 	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none; "+
-		"answers also applies without it (default errors,latency)", c.Rollout.addGates)
+		"answers also applies without it (default answers,errors,latency,resources)", c.Rollout.addGates)
 	f.BoolVar(&c.Rollout.Resources, "rollout-resources", false, "add the gate resources to --rollout-gates, unless that is none or full")
 	f.BoolVar(&c.Rollout.RequireData, "rollout-require-data", false,
 		"wait for segue rollout resume before the last stage of --auto-rollout while the gates have judged no handler or route")

@@ -25,6 +25,7 @@ func (n *Node) Close() error {
 	}
 
 	defer n.released.Store(true)
+	defer n.releaseDataDir(false)
 
 	close(n.core.Lifecycle.Stopped)
 
@@ -180,6 +181,7 @@ func (n *Node) releaseState() error {
 
 	n.closeSockets()
 	n.storage.Close()
+	n.releaseDataDir(n.operate.Drainer.Left())
 
 	return retained
 }

@@ -70,7 +70,7 @@ func (b *secretSetting) warn(log *slog.Logger) {
 	switch {
 	case b.value == nil:
 	case *b.value == "" && b.file == "" && b.name != "cookie" && b.name != "admin-read-token":
-		log.Warn("token variable is empty; the listener requires no token", "variable", b.variable())
+		log.Warn("token variable is empty; the listener has no token", "variable", b.variable())
 	case *b.value != "" && b.file != "":
 		log.Warn("variable is overridden by a file", "variable", b.variable(), "setting", b.fileSetting())
 	}

@@ -123,7 +123,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 		port := &traffic.Gateway{TLS: n.tlsOf(n.http.gateway), Decodes: n.calls.Gateway.Decodes}
 		n.http.calls = httpapi.Gateway(n.calls.Gateway, httpapi.Options{
 			RemoteOwner: n.calls.Gateway.RemoteOwner, Detour: n.detourOf(port),
-			Token: n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
+			Token: n.cfg.GatewayToken, AnyUser: n.cfg.GatewayNoToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.calls.Gateway.Methods(),
 			Limited: n.cfg.limitedGatewayTokens(), Streams: n.calls.Gateway, StreamTypes: n.calls.Gateway.Streams(),
 			Memory:        n.core.Memory.Requests,

@@ -30,7 +30,8 @@ import (
 func (c Config) Validate() error {
 	c = c.withDefaults()
 
-	errs := append([]error{c.validName(), c.validProduction(), c.validBackups(), c.validChangedRoutes()}, c.settingsErrors()...)
+	errs := []error{c.validName(), c.validDataDir(), c.validGatewayToken(), c.validBackups(), c.validChangedRoutes()}
+	errs = append(errs, c.settingsErrors()...)
 
 	return errors.Join(append(errs, c.validSecrets(), validDefinitions(c.Kinds), c.validLock())...)
 }
@@ -115,11 +116,11 @@ func (c Config) settingsErrors() []error {
 		}
 	}
 
-	if c.Mirrors < 0 || c.Mirrors > 1 {
-		errs = append(errs, fmt.Errorf("mirrors %d: must be 0 or 1", c.Mirrors))
+	if c.Mirrors < NoMirrors || c.Mirrors > 1 {
+		errs = append(errs, errMirrors(c.Mirrors))
 	}
 
-	if c.Checkpoint && !c.impliedCheckpoint && c.DataDir == "" {
+	if c.Checkpoint && c.lacksDataDir() {
 		errs = append(errs, errors.New("checkpoint requires data-dir, where checkpoints are written"))
 	}
 
@@ -138,6 +139,19 @@ func (c Config) validSecrets() error {
 	}
 
 	return errors.Join(errs...)
+}
+
+// validGatewayToken is not checked by [LoadConfig], because the program may still add the token.
+func (c Config) validGatewayToken() error {
+	switch {
+	case c.GatewayNoToken && c.GatewayToken != "":
+		return errors.New("gateway-no-token is set, but so is a gateway token: remove one of them")
+	case c.Gateway != "" && c.GatewayToken == "" && !c.GatewayNoToken && !httpapi.Private(c.Gateway):
+		return fmt.Errorf("gateway %s lets other machines call any handler: set gateway-token-file, use 127.0.0.1, "+
+			"or accept that with gateway-no-token", c.Gateway)
+	}
+
+	return nil
 }
 
 // maxReleaseLen is the maximum length of a release name in gossip messages, in bytes.

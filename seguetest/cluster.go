@@ -15,9 +15,13 @@ const pollInterval = 100 * time.Millisecond
 // networks keep them apart.
 const cookie = "sc1_aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaakunurri"
 
+// coreHolder is embedded in [Cluster], so that Segue's own tests can call [testcluster.Volatile].
+type coreHolder = testcluster.Holder
+
 // A Cluster is a set of nodes that share a simulated network and clock.
 type Cluster struct {
 	networkHolder
+	coreHolder
 
 	tb    testing.TB
 	core  *testcluster.Cluster
@@ -32,9 +36,12 @@ type Cluster struct {
 func New(tb testing.TB) *Cluster {
 	tb.Helper()
 
-	core := testcluster.New(tb, testcluster.Config{PollInterval: pollInterval, Cookie: cookie})
+	core := testcluster.New(tb, testcluster.Config{PollInterval: pollInterval, Cookie: cookie}).Protect()
 
-	return &Cluster{networkHolder: memnet.Hold(core.Network()), tb: tb, core: core, nodes: map[*testcluster.Node]*Node{}}
+	return &Cluster{
+		networkHolder: memnet.Hold(core.Network()), coreHolder: testcluster.Hold(core),
+		tb: tb, core: core, nodes: map[*testcluster.Node]*Node{},
+	}
 }
 
 // Nodes returns the running nodes, oldest first.

@@ -15,9 +15,12 @@ func (c *Cluster) Start(cfg node.Config) *Node {
 // Launch starts a node without waiting for it. Use it for nodes that form a cluster together
 // (Config.Expect), or that should not become ready.
 //
-// Config.Name identifies a simulated machine: to restart a node, reuse its Name and DataDir.
-// Launch overrides the network, the addresses and TLS. These fields have test defaults:
+// Config.Name identifies a simulated machine: to restart a node, reuse its Name, and its DataDir if it had one.
+// Launch overrides the network, the addresses and TLS. State is protected as in production, except that nothing is synced
+// to disk. These fields have test defaults:
 //
+//   - DataDir is a temporary directory for each Name, unless Volatile is set.
+//   - Rollouts wait for [Cluster.Rollout] and have no default gates, unless AutoRollout is set.
 //   - App is "test", Release is "1.0.0", and Name is "node1", "node2" and so on.
 //   - Join lists the running nodes.
 //   - Shards is 8, and DrainTimeout is 30 seconds or twice HandoffTimeout, whichever is longer.
@@ -37,6 +40,11 @@ func (c *Cluster) Launch(cfg node.Config) *Node {
 // TryLaunch is [Cluster.Launch] for a node that may refuse its settings or its data directory.
 func (c *Cluster) TryLaunch(cfg node.Config) (*Node, error) {
 	cfg.Kinds = c.checkingQueries(cfg.Kinds)
+	cfg.NoAutoRollout = true // AutoRollout overrides it
+
+	if !cfg.AutoRollout && cfg.Rollout.Gates == nil {
+		cfg.Rollout.Gates = []string{}
+	}
 
 	core, err := c.core.TryLaunch(cfg)
 	if err != nil {

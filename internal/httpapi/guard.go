@@ -59,6 +59,7 @@ type Guard struct {
 	limited      atomic.Pointer[[]grant]
 	pages        map[string]http.Handler
 	anyHost      bool // accept any Host header, even without a token
+	anyUser      bool // accept any local user, even without a token
 	origins      *http.CrossOriginProtection
 	cors         cors          // origins that are exempt from cross-origin protection
 	streamMethod string        // HTTP method of streaming requests, which have their own limit
@@ -67,7 +68,10 @@ type Guard struct {
 }
 
 func newGuard(o Options, next http.Handler) *Guard {
-	g := &Guard{next: next, pages: o.Pages, origins: http.NewCrossOriginProtection(), inFlight: make(chan struct{}, o.MaxInFlight)}
+	g := &Guard{
+		next: next, pages: o.Pages, anyUser: o.AnyUser,
+		origins: http.NewCrossOriginProtection(), inFlight: make(chan struct{}, o.MaxInFlight),
+	}
 	g.SetToken(o.Token)
 	g.SetLimited(o.Limited)
 
@@ -154,7 +158,11 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	token := g.token.Load()
 	if token == nil {
-		return limits, checkUser(r.Context())
+		if !g.anyUser {
+			err = checkUser(r.Context())
+		}
+
+		return limits, err
 	}
 
 	sum, found, wrong := g.tokenOf(r)

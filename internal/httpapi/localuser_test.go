@@ -51,6 +51,14 @@ func answerTo(t *testing.T, h http.Handler, anonymous bool) *httptest.ResponseRe
 	return w
 }
 
+func TestOpenGatewayServesAnyUser(t *testing.T) {
+	t.Parallel()
+
+	if w := answerTo(t, httpapi.Gateway(&echo{}, httpapi.Options{AnyUser: true}), true); w.Code != http.StatusOK {
+		t.Errorf("another user gets %d %.200s", w.Code, w.Body)
+	}
+}
+
 func TestWithoutATokenLoopbackChecksTheUser(t *testing.T) {
 	t.Parallel()
 

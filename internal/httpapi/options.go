@@ -35,6 +35,9 @@ type Options struct {
 	// reach needs one.
 	Token string
 
+	// AnyUser lets a listener on loopback without a token serve all users of the machine.
+	AnyUser bool
+
 	// Limited lists further tokens, with fewer rights. They are ignored unless Token is set.
 	Limited []LimitedToken
 

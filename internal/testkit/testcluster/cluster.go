@@ -40,7 +40,8 @@ type Cluster struct {
 	tb           testing.TB
 	pollInterval time.Duration
 	cookie       string
-	nodes        []*Node // including those that have exited
+	homes        map[string]string // default data directories, by node.Config.Name; nil if all nodes are volatile
+	nodes        []*Node           // including those that have exited
 
 	network  *memnet.Network         // nil on loopback
 	hosts    map[string]*memnet.Host // simulated machines, by node.Config.Name
@@ -88,6 +89,29 @@ func NewLoopback(tb testing.TB) *Cluster {
 	tb.Cleanup(c.close)
 
 	return c
+}
+
+// Protect leaves further nodes their default protection, and gives each name a data directory for it. Otherwise all nodes
+// are volatile, and have only the protection that their settings name.
+func (c *Cluster) Protect() *Cluster {
+	c.homes = map[string]string{}
+
+	return c
+}
+
+// A Holder lets a public type embed a cluster without exposing it.
+type Holder struct{ held *Cluster }
+
+// Hold returns a holder of c.
+func Hold(c *Cluster) Holder { return Holder{held: c} }
+
+func (h Holder) cluster() *Cluster { return h.held }
+
+// Volatile undoes [Cluster.Protect] for a value that embeds a [Holder], and returns that value.
+func Volatile[H interface{ cluster() *Cluster }](h H) H {
+	h.cluster().homes = nil
+
+	return h
 }
 
 func (c *Cluster) simulated() bool { return c.network != nil }

@@ -93,6 +93,15 @@ func (c *Cluster) withDefaults(cfg node.Config) node.Config {
 	cfg.Name = cmp.Or(cfg.Name, fmt.Sprint("node", len(c.nodes)+1))
 	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, max(defaultDrainTimeout, 2*cfg.HandoffTimeout))
 
+	cfg.Volatile = cfg.Volatile || c.homes == nil
+	if !cfg.Volatile && cfg.DataDir == "" {
+		if c.homes[cfg.Name] == "" {
+			c.homes[cfg.Name] = c.tb.TempDir()
+		}
+
+		cfg.DataDir = c.homes[cfg.Name]
+	}
+
 	if cfg.Cookie == "" {
 		cfg.CookieFile = cmp.Or(cfg.CookieFile, c.cookie)
 	}
@@ -112,6 +121,7 @@ func onSimulatedMachine(cfg node.Config, ip string) node.Config {
 	cfg.Admin = ip + adminPort
 	cfg.Ops = ip + opsPort
 	cfg.Gateway = ip + gatewayPort
+	cfg.GatewayNoToken = cfg.GatewayToken == ""
 	cfg.Advertise, cfg.TLS = "", nil
 	cfg.Shards = cmp.Or(cfg.Shards, defaultShards)
 	cfg.AdminToken = cmp.Or(cfg.AdminToken, AdminToken)

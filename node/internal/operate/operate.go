@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
@@ -36,7 +37,7 @@ type Config struct {
 	Zone, Machine string
 	Terms         remedy.Terms
 	SuccessorWait time.Duration
-	Ephemeral     bool // the data directory is deleted with the node
+	Deletion      notes.Deletion // whether the data directory is deleted with the node
 	// Checkpoint is set if a stop of all nodes keeps their state. CheckpointDir is "" if no kind needs a checkpoint for that.
 	Checkpoint    bool
 	CheckpointDir string
@@ -261,7 +262,7 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 		DrainTimeout:   c.DrainTimeout,
 		SuccessorWait:  cfg.SuccessorWait,
 		DataDir:        c.DataDir,
-		Ephemeral:      cfg.Ephemeral,
+		Deletion:       cfg.Deletion,
 		KeepState:      cfg.Checkpoint,
 		NotifyStopping: cfg.NotifyStopping,
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -39,7 +40,7 @@ func ignore[S, M any](*node.Turn, *S, M) (struct{}, error) { return struct{}{}, 
 func writeTwice[R any](t *testing.T, kinds ...node.Kind) *seguetest.Cluster {
 	t.Helper()
 
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	n := c.Start(node.Config{Release: "1.0.0", Kinds: kinds, Shards: 2})
 
 	for i := range int64(2) {

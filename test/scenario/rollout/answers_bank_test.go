@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -221,7 +222,7 @@ type bank struct {
 func openBank(t *testing.T, accounts int64, kind node.Kind) *bank {
 	t.Helper()
 
-	b := &bank{Cluster: seguetest.New(t), t: t, accounts: accounts}
+	b := &bank{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, accounts: accounts}
 	b.old = b.Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{kind}, Shards: 2})
 
 	for n := range accounts {

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -252,7 +253,7 @@ func TestRejectedManualReleaseServesUnaffectedKinds(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		b := &bank{Cluster: seguetest.New(t), t: t, accounts: 1}
+		b := &bank{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, accounts: 1}
 		withTill := func(release string, accounts node.Kind) node.Config {
 			till := node.NewKind(schema.MustDefine[money]("till", 1), node.On("ring", ignore[money, ticket]))
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -85,7 +86,7 @@ func TestTrialsReachNothingLive(t *testing.T) {
 		hung := make(chan struct{})
 		defer close(hung)
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(node.Config{Release: "1.0.0", Kinds: kinds(&first, hung)})
 		next := c.Start(node.Config{Release: "1.1.0", Kinds: kinds(&second, hung)})
 		first.Store(old.Node)
@@ -129,7 +130,7 @@ func TestValuesAndMessagesOnRequest(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(plain("1.0.0", oldBank()))
 		c.Start(plain("1.1.0", newBank("rounding")))
 

@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -117,7 +118,7 @@ func (f fault) contents(_ *node.Turn, b *basket, _ contents) (listing, error) {
 func fillBaskets(t *testing.T, kind node.Kind) *seguetest.Cluster {
 	t.Helper()
 
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	old := c.Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{kind}, Shards: 2})
 
 	call := func(key string, messages ...any) {
@@ -340,7 +341,7 @@ func TestDroppedFieldsAreNotCompared(t *testing.T) {
 		schema.Lens(2, "Forget the items.", schema.Drop("Last", ""), schema.Each("Amounts", schema.Drop("Item", ""))))
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{old}, Shards: 2})
 
 		if _, err := node.Call[struct{}](t.Context(), n.Node, "order/1", put{"fig", 5}); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/orchestrator"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -76,7 +77,7 @@ func simulateWith(t *testing.T, first node.Config, surge int, equip func(node.Co
 	t.Helper()
 
 	synctest.Test(t, func(t *testing.T) {
-		d := &deployment{Cluster: seguetest.New(t), t: t, surge: surge, template: first, equip: equip, everReady: map[string]bool{}}
+		d := &deployment{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, surge: surge, template: first, equip: equip, everReady: map[string]bool{}}
 		d.oldUnready, d.patience = map[string]bool{}, patience
 		d.template.Voters = replicas
 

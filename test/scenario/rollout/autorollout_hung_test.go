@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -21,7 +22,7 @@ func TestFixBehindAHungHandlerWithoutACopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const hung, command = "counter/a b", "segue processes reset --force 'counter/a b'"
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(releaseOf("1.0.0", schema.MustDefine[meter]("counter", 1), func(turn *node.Turn, s *meter, m none) (meter, error) {
 			if s.N > 0 {
 				<-t.Context().Done()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -55,7 +56,7 @@ func TestRehearsalOutlastsACrash(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		keeper := c.Start(node.Config{Shards: shards})
 
 		cfg := good("1.0.0")
@@ -102,7 +103,7 @@ func TestRehearsalCoversShardsThatAreDraining(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		cfg := good("1.0.0")
 		cfg.Shards = shards
 		old := c.Start(cfg)

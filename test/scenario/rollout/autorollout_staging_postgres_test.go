@@ -19,7 +19,7 @@ import (
 // The test runs the manual's statement that hands a database to another installation.
 func TestPostgresRefusesStaging(t *testing.T) {
 	server := pgtest.Start(t)
-	dsn, cluster := server.NewDatabase(), testcluster.NewLoopback(t)
+	dsn, cluster := server.NewDatabase(), testcluster.NewLoopback(t).Protect()
 
 	launch := func(cookieFile string) *testcluster.Node {
 		cfg, err := node.LoadConfig([]string{"--production", "--durability", "async", "--cookie-file", "unused"}, nil, io.Discard)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -35,7 +36,7 @@ func fromZero(t *testing.T, places []string, test func(s *stopped)) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				disk, dir := memstore.New(memstore.Config{Shared: place == "database"}), t.TempDir()
-				s := &stopped{Cluster: seguetest.New(t), t: t, place: func(cfg *node.Config) {
+				s := &stopped{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, place: func(cfg *node.Config) {
 					if place != "database" { // there a new cluster forms
 						cfg.Name, cfg.DataDir = "machine", dir
 					}

@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -107,7 +108,7 @@ func awaitMirrors(t *testing.T, c *seguetest.Cluster, release string) {
 func prepare(t *testing.T, level node.Durability) (*seguetest.Cluster, []*seguetest.Node) {
 	t.Helper()
 
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	old := startThree(t, c, "1.0.0", level, schema.MustDefine[cart[int64]]("cart", 1))
 
 	for i := range carts {

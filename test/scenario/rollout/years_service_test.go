@@ -202,7 +202,7 @@ func newService(t *testing.T, s setup) *service {
 }
 
 func (s *service) config(name, release string, ofGames, ofAccounts history) node.Config {
-	cfg := node.Config{Name: name, DataDir: filepath.Join(s.dir, name), Release: release, Shards: 2, Kinds: kindsOf(ofGames, ofAccounts, s.mirrors), Checkpoint: !s.durable}
+	cfg := node.Config{Name: name, DataDir: filepath.Join(s.dir, name), Release: release, Shards: 2, Kinds: kindsOf(ofGames, ofAccounts, s.mirrors), Volatile: true, Checkpoint: !s.durable}
 
 	if s.shared {
 		name = "database"
@@ -217,7 +217,7 @@ func (s *service) config(name, release string, ofGames, ofAccounts history) node
 	}
 
 	if s.production {
-		flags, err := node.LoadConfig([]string{"--production", "--durability", "async", "--cookie-file", "unused"}, nil, io.Discard)
+		flags, err := node.LoadConfig([]string{"--production", "--auto-rollout", "--durability", "async", "--cookie-file", "unused"}, nil, io.Discard)
 		must(s.t, err)
 
 		flags.Name, flags.DataDir = cfg.Name, cfg.DataDir

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -20,7 +21,7 @@ func TestChangesAreEventsOnEveryNode(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		other, n := c.Start(config("1.0.0")), c.Start(config("1.0.0"))
 		fillMemos(t, n, "cart", 1)
 
@@ -65,7 +66,7 @@ func TestInterruptedRestoreIsAnEvent(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(config("1.0.0"))
+		n := testcluster.Volatile(seguetest.New(t)).Start(config("1.0.0"))
 		fillMemos(t, n, "cart", 50)
 
 		_, backup := request(t, n, adminToken, http.MethodPost, n.Addrs().Admin+"/v1/backups", "")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -20,7 +21,7 @@ func TestTokensOverlap(t *testing.T) {
 		cfg.AdminReadToken += "\n\nnext-read"
 		cfg.GatewayToken += "\nnext-gateway\n"
 
-		n := seguetest.New(t).Start(cfg)
+		n := testcluster.Volatile(seguetest.New(t)).Start(cfg)
 		fillMemos(t, n, "cart", 1)
 
 		state, gateway := n.Addrs().Admin+"/v1/states/cart/0", n.Addrs().Gateway+"/v1/openapi.json"

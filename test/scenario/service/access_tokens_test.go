@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -15,7 +16,7 @@ func TestDashboardWithTheReadOnlyToken(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(config("1.0.0"))
 		fillMemos(t, n, "cart", 1)
 
@@ -44,7 +45,7 @@ func TestGatewayTokenReachesOnlyItsKinds(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(config("1.0.0"))
 		fillMemos(t, n, "cart", 1)
 		fillMemos(t, n, "vault", 1)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -113,7 +114,7 @@ func TestWebhookReportsARollbackAndAFailedHook(t *testing.T) {
 	r := newReceiver(t)
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(config("1.0.0"))
 		fillMemos(t, old, "cart", 8)
 
@@ -152,7 +153,7 @@ func TestWebhookReportsAnUndoAfterARefusedNotification(t *testing.T) {
 	r := newReceiver(t)
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(r.config("1.0.0"))
 		c.Start(r.config("1.1.0"))
 
@@ -181,7 +182,7 @@ func TestWebhookReportsALossOnceAlthoughItsSenderStops(t *testing.T) {
 	r.status.Store(http.StatusServiceUnavailable)
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		cfg := r.config("1.0.0")
 		cfg.Voters = 3
 		cfg.BalanceAfter = time.Second

@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -74,7 +75,7 @@ func TestHooksFollowRollouts(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var from, to hookLog
 
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				old, next := c.Start(release("1.0.0", from.option())), c.Start(release("1.1.0", to.option()))
 				expect(t, old, "a", "add", 1)
 
@@ -119,7 +120,7 @@ func TestHooksFollowAbortedHandoff(t *testing.T) {
 			}
 		}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old, next := c.Start(cfg), c.Start(release("1.1.0", to.option()))
 		expect(t, old, "a", "add", 1)
 
@@ -142,7 +143,7 @@ func TestHooksFollowAbortedHandoff(t *testing.T) {
 
 func TestHooksFollowFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		logs, nodes := map[string]*hookLog{}, map[string]*seguetest.Node{}
 
 		for range 3 {
@@ -183,7 +184,7 @@ func TestHooksOnOneNode(t *testing.T) {
 		cfg.Name = "only"
 		cfg.DataDir = t.TempDir()
 		cfg.Checkpoint = true
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(cfg)
 
 		expect(t, n, "a", "end", 0)
@@ -207,7 +208,7 @@ func TestFailedActivationIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var up, activated atomic.Bool
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(release("1.0.0", action("arm", func(t *node.Turn, _ *counter) error { return t.After("t", 4*time.Second, tick{}) })))
 		c.Start(release("1.1.0", node.OnActivate(func(ctx context.Context, _ string, _ *counter) (func(node.Reason), error) {
 			go func() { <-ctx.Done() }() // a leak fails the test

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -28,7 +29,7 @@ func TestCountersOfAlertsStartAtZero(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(release("1.0.0"))
+		n := testcluster.Volatile(seguetest.New(t)).Start(release("1.0.0"))
 		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addrs().Ops+"/metrics", nil)
 
 		resp, err := n.HTTPClient().Do(req)

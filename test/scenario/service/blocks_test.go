@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -120,7 +121,7 @@ func TestIdleProcessesMoveInBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var frames frameCounts
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old, next := c.Start(tabRelease1()), c.Start(frames.of(tabRelease2(anyTotal)))
 		chargeTabs(t, old, "first")
 
@@ -155,7 +156,7 @@ func TestPackedProcessesMoveBack(t *testing.T) {
 		for _, times := range []int{1, 2} {
 			t.Run(fmt.Sprint(name, " ", times), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c := seguetest.New(t)
+					c := testcluster.Volatile(seguetest.New(t))
 					old, next := c.Start(tabRelease1()), c.Start(tabRelease2(anyTotal))
 					chargeTabs(t, old, "1")
 
@@ -184,7 +185,7 @@ func TestPackedProcessesAreCheckpointed(t *testing.T) {
 		cfg.DataDir = t.TempDir()
 		cfg.Checkpoint = true
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old, next := c.Start(tabRelease1()), c.Start(cfg)
 		chargeTabs(t, old, "first")
 		c.Rollout("2.0.0")
@@ -199,7 +200,7 @@ func TestPackedProcessesAreCheckpointed(t *testing.T) {
 // A packed process is reported if its owner dies, and does not start empty.
 func TestLossOfPackedProcessesIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(tabRelease1())
 		c.Start(tabRelease1())
 		c.Start(tabRelease1())
@@ -231,7 +232,7 @@ func TestRejectedMemberIsQuarantinedAlone(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var failing atomic.Bool
 
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				cfg := tabRelease2(func(cents int64) error {
 					if cents == 150 && failing.Load() {
 						return fail()
@@ -262,7 +263,7 @@ func TestOnlyDormantProcessesStayPacked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var activations atomic.Int32
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(tabRelease1())
 		chargeTabs(t, old, "first")
 
@@ -321,7 +322,7 @@ func writeAtStep(t *testing.T, step handoff.FrameKind, kill bool) {
 	}
 	to.Trace.Came, to.Voters = from.Trace.Came, 1
 
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	old, next := c.Start(from), c.Start(to)
 	chargeTabs(t, old, "first")
 

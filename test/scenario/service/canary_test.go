@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -35,7 +36,7 @@ func TestCanaryMovesFirstAndAlone(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(bidding("1.0.0", takes(0, nil)))
 		c.Start(bidding("1.0.1", takes(0, errOutbid)))
 
@@ -79,7 +80,7 @@ func TestFirstStageHasTraffic(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				old := c.Start(bidding("1.0.0", takes(0, nil)))
 				c.Start(bidding("1.0.1", takes(0, errOutbid)))
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -44,7 +45,7 @@ func TestDeadLettersInBulk(t *testing.T) {
 
 				return none{}, nil
 			}))
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(cfg)
 		other := c.Start(cfg).Admin()
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -42,7 +43,7 @@ func TestLastHostReportsTheStateThatItDiscards(t *testing.T) {
 					cfg.DataDir = t.TempDir()
 				}
 
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				n := c.Start(cfg)
 				eachKey(func(key string) { add(t, n, key, 1) })
 

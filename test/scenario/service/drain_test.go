@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -42,7 +43,7 @@ func TestDrainWaitsForDeactivationHooks(t *testing.T) {
 	for mirrors := range 2 {
 		t.Run(fmt.Sprint("mirrors ", mirrors), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				cfg := cached(new(sync.Map), func() { time.Sleep(4 * time.Second) }, node.Mirrors(mirrors))
 				leaving, staying := c.Start(cfg), c.Start(cfg)
 				c.Advance(30 * time.Second)
@@ -73,7 +74,7 @@ func TestStuckDeactivationDoesNotCostItsShard(t *testing.T) {
 		stuck := make(chan struct{})
 		defer close(stuck)
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		leaving := c.Start(cached(new(sync.Map), func() { <-stuck }))
 		add(t, leaving, "expired", 1)
 		c.Advance(21 * time.Second)
@@ -119,7 +120,7 @@ func TestDrainStopsPacingToMeetItsDeadline(t *testing.T) {
 			}}
 		}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		leaving := c.Start(config("1.0.0"))
 
 		for i := range processes {

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
@@ -36,7 +37,7 @@ type site struct {
 func newSite(t *testing.T, shared bool) *site {
 	t.Helper()
 
-	s := &site{Cluster: seguetest.New(t), t: t, disks: map[string]*memstore.Disk{}, configs: map[*seguetest.Node]node.Config{}}
+	s := &site{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, disks: map[string]*memstore.Disk{}, configs: map[*seguetest.Node]node.Config{}}
 	if shared {
 		s.database = memstore.New(memstore.Config{Shared: true, SyncTime: syncTime})
 	}

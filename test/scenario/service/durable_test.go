@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -18,7 +19,7 @@ import (
 
 func TestEmbeddedStoreSurvivesAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, cfg := seguetest.New(t), release("1.0.0", node.Durable(node.DurabilitySync))
+		c, cfg := testcluster.Volatile(seguetest.New(t)), release("1.0.0", node.Durable(node.DurabilitySync))
 		cfg.Name, cfg.DataDir = "a", t.TempDir()
 
 		n := c.Start(cfg)

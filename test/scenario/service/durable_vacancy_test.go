@@ -33,7 +33,9 @@ const (
 func (s *site) founder(cookieFile string) node.Config {
 	s.t.Helper()
 
-	cfg, err := node.LoadConfig([]string{"--production", "--durability", "async", "--cookie-file", "unused"}, nil, io.Discard)
+	cfg, err := node.LoadConfig([]string{
+		"--auto-rollout", "--rollout-gates", "answers,errors,latency,resources", "--rollout-traffic", "--durability", "async", "--cookie-file", "unused",
+	}, nil, io.Discard)
 	if err != nil {
 		s.t.Fatal(err)
 	}

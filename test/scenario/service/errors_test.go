@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -45,7 +46,7 @@ func TestDeclaredErrors(t *testing.T) {
 		closed := segue.DeclareError("closed", http.StatusInternalServerError, errClosed)
 		later := segue.ErrorDecls{segue.DeclareErrorType[laterLowError]("low", http.StatusConflict), closed}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(release("1.0.0", handler, node.Errors(segue.DeclareErrorType[*lowError]("low", http.StatusConflict), closed)))
 		next := c.Start(release("1.1.0", handler, node.Errors(later...)))
 		plain := c.Start(release("1.2.0", handler))
@@ -103,7 +104,7 @@ func TestInvalidOptions(t *testing.T) {
 
 func TestPanickingQueryIsRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(release("1.0.0",
+		n := testcluster.Volatile(seguetest.New(t)).Start(release("1.0.0",
 			node.Query("peek", func(*node.Turn, *counter, none) (counter, error) { panic(strings.Repeat("long", 600)) })))
 		expect(t, n, "a", "add", 1)
 
@@ -122,7 +123,7 @@ func TestPanickingQueryIsRecovered(t *testing.T) {
 
 func TestInternalMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		owner := c.Start(release("1.0.0",
 			action("expire", func(_ *node.Turn, s *counter) error { s.N++; return nil }, node.Internal()),
 			node.Query("peek", func(_ *node.Turn, s *counter, _ none) (counter, error) { return *s, nil }, node.Internal())))

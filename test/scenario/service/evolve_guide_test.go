@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -59,7 +60,7 @@ func TestGuideToEvolvingMessages(t *testing.T) {
 	)
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(node.Config{Kinds: []node.Kind{oldKind}})
 		next := c.Start(node.Config{Release: "1.1.0", Kinds: []node.Kind{newKind}})
 

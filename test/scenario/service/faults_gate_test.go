@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -32,7 +33,7 @@ func TestOneFaultFailsTheGate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				old := c.Start(bidding("1.0.0", tt.old))
 				c.Start(bidding("1.0.1", tt.next))
 
@@ -67,7 +68,7 @@ func TestGatesLetAFixSkipTheStageTime(t *testing.T) {
 
 	for _, automatic := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c, gates := seguetest.New(t), []string{"errors", "latency", "resources"}
+			c, gates := testcluster.Volatile(seguetest.New(t)), []string{"errors", "latency", "resources"}
 
 			defer keepBidding(t, c.Start(bidding("1.0.0", takes(0, errors.New("no access")))))()
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -31,7 +32,7 @@ func TestCrashWithReservedShardsCounts(t *testing.T) {
 func crashWithReservedShards(t *testing.T, replaced bool) {
 	t.Helper()
 
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	embedded := func(version, name string) node.Config {
 		cfg := release(version)
 		cfg.Name = name
@@ -78,7 +79,7 @@ func TestCrashLoopRollsBack(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		former := release("1.0.0")
 		former.Expect, former.Join = 3, []string{c.Addr("node1"), c.Addr("node2"), c.Addr("node3")}
 		old := []*seguetest.Node{c.Launch(former), c.Launch(former), c.Launch(former)}

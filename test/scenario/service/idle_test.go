@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
@@ -48,7 +49,7 @@ func (s retainingStore) Write(ctx context.Context, batches []store.Batch) error 
 func newIdleRig(t *testing.T, disk *memstore.Config, options ...node.KindOption) *idleRig {
 	t.Helper()
 
-	r := &idleRig{Cluster: seguetest.New(t), t: t, cfg: release("1.0.0", append(options, node.ExpireIdle(idleTimeout))...)}
+	r := &idleRig{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, cfg: release("1.0.0", append(options, node.ExpireIdle(idleTimeout))...)}
 	r.cfg.Name, r.cfg.DataDir = "first", t.TempDir()
 	r.cfg.Shards, r.cfg.Checkpoint = 1, disk == nil
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -40,7 +41,7 @@ func TestLoader(t *testing.T) {
 			}),
 		}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old, next := c.Start(release("1.0.0", options...)), c.Start(release("1.1.0", options...))
 
 		expect(t, next, "read", "get", 10)
@@ -98,7 +99,7 @@ func TestWatchersDoNotPollTheLoader(t *testing.T) {
 		cfg := release("1.0.0",
 			node.Query("peek", func(_ *node.Turn, s *counter, _ peek) (counter, error) { return *s, nil }),
 			node.Loader(func(context.Context, string) (counter, error) { loads.Add(1); return counter{}, segue.ErrNotFound }))
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		for _, n := range []*seguetest.Node{c.Start(cfg), c.Start(cfg)} {
 			go node.Watch[counter](t.Context(), n.Node, "c/a", peek{})(func(counter, error) bool { return true })
@@ -117,7 +118,7 @@ func TestIdleExpiry(t *testing.T) {
 		var l hookLog
 
 		every := action("every", func(t *node.Turn, _ *counter) error { return t.Every("t", time.Second, tick{}) })
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(release("1.0.0", every, node.ExpireIdle(5*time.Second), l.option()))
 		c.Start(release("1.1.0", every, node.ExpireIdle(5*time.Second)))
 		expect(t, n, "a", "every", 0)
@@ -150,7 +151,7 @@ func TestPeriodicTimer(t *testing.T) {
 			action("cancel", func(t *node.Turn, _ *counter) error { t.Cancel("t"); return nil }),
 			action("block", func(*node.Turn, *counter) error { time.Sleep(3 * time.Second); return nil }),
 		}
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(release("1.0.0", options...))
 		c.Start(release("1.1.0", options...))
 
@@ -197,7 +198,7 @@ func TestCallsFromHandlers(t *testing.T) {
 				return counter{int64(time.Until(deadline))}, nil
 			}),
 		}
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		c.Start(release("1.0.0", options...))
 		via = c.Start(release("1.1.0", options...))
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -49,7 +50,7 @@ func packingKind(name string, parts []schema.Part, options ...node.KindOption) n
 func TestIdleStatesArePacked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, PackIdle: true, CallTimeout: time.Minute, Kinds: []node.Kind{
+		n := testcluster.Volatile(seguetest.New(t)).Start(node.Config{Release: "1.0.0", Shards: 1, PackIdle: true, CallTimeout: time.Minute, Kinds: []node.Kind{
 			packingKind("plain", nil),
 			packingKind("inline", nil, node.NonBlocking()),
 			packingKind("expiring", nil, node.ExpireIdle(time.Minute)),
@@ -95,7 +96,7 @@ func TestImportPacksAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const last = 10_010
 
-		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, PackIdle: true, Kinds: []node.Kind{packingKind("plain", nil)}})
+		n := testcluster.Volatile(seguetest.New(t)).Start(node.Config{Release: "1.0.0", Shards: 1, PackIdle: true, Kinds: []node.Kind{packingKind("plain", nil)}})
 		call := func(key int) packingReport {
 			got, err := node.Call[packingReport](t.Context(), n.Node, fmt.Sprint("plain/", key), packItem{})
 			must(t, err)

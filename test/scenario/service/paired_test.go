@@ -15,6 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -111,7 +112,7 @@ func TestGatesCompareTheSameShards(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				old := c.Start(bidding("1.0.0", tt.old))
 				c.Start(bidding("1.0.1", tt.next))
 
@@ -138,7 +139,7 @@ func TestAHandlerMayDeclareMoreRejections(t *testing.T) {
 
 	for field, want := range map[string]admin.Phase{"error": admin.Completed, "reply": admin.RolledBack} {
 		synctest.Test(t, func(t *testing.T) {
-			c := seguetest.New(t)
+			c := testcluster.Volatile(seguetest.New(t))
 			old := c.Start(bidding("1.0.0", takes(0, nil)))
 			c.Start(bidding("1.0.1", takes(0, errOutbid), node.Changed("Bids must reach the reserve.", field)))
 
@@ -161,7 +162,7 @@ func TestBaselineOutlivesTheOldNode(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c, flaky := seguetest.New(t), onHotKey(takes(0, errors.New("bad data")))
+		c, flaky := testcluster.Volatile(seguetest.New(t)), onHotKey(takes(0, errors.New("bad data")))
 		old, next := c.Start(bidding("1.0.0", flaky)), c.Start(bidding("1.0.1", flaky))
 
 		defer keepBidding(t, next)()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -39,7 +40,7 @@ func TestMessageWaitsForAParkedReceiver(t *testing.T) {
 			return schema.Lens(1, "Letters are recounted.", schema.Convert("Letters", up, same))
 		}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(inboxRelease("1.0.0", 1))
 		faulty := c.Start(inboxRelease("1.1.0", 2, step(func(int) (int, error) { return 0, errors.New("a bug") })))
 

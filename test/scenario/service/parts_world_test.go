@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -57,7 +58,7 @@ func newWorld(t *testing.T, p place, restarts bool) *world {
 		w.dir = t.TempDir() // removed after the nodes have stopped
 	}
 
-	w.Cluster = seguetest.New(t)
+	w.Cluster = testcluster.Volatile(seguetest.New(t))
 
 	return w
 }
@@ -282,7 +283,7 @@ func (w *world) replaceCluster(release string) {
 	w.keepOnly(nil)
 	clear(w.disks)
 
-	w.Cluster = seguetest.New(w.T)
+	w.Cluster = testcluster.Volatile(seguetest.New(w.T))
 	w.start(release)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -26,7 +27,7 @@ func TestPatchKeepsConcurrentWrites(t *testing.T) {
 
 			return *s, nil
 		})
-		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{node.NewKind(schema.MustDefine[quota]("q", 1), use)}})
+		n := testcluster.Volatile(seguetest.New(t)).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{node.NewKind(schema.MustDefine[quota]("q", 1), use)}})
 		last := make(chan quota)
 
 		go func() {
@@ -68,7 +69,7 @@ func TestPatchDoesNotSplitSharedPointers(t *testing.T) {
 	linked := node.On("linked", func(_ *node.Turn, p *pair, _ tick) (bool, error) { return p.A == p.B, nil })
 
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{
+		n := testcluster.Volatile(seguetest.New(t)).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{
 			node.NewKind(schema.MustDefine[pair]("plain", 1), link, linked),
 			node.NewKind(schema.MustDefine[pair]("relinked", 1, relink), link, linked),
 		}})

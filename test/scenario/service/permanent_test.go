@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -16,7 +17,7 @@ func TestPermanentErrorsReturnAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const invalid = "a\xff"
 
-		ctx, c := t.Context(), seguetest.New(t)
+		ctx, c := t.Context(), testcluster.Volatile(seguetest.New(t))
 		cfg := release("1.0.0")
 		c.Start(cfg)
 		n := c.Start(cfg)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -81,7 +82,7 @@ func TestActivationThatCrashesItsNodeIsGivenUp(t *testing.T) {
 
 func TestActivationThatCrashesMirrorsIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		keeper := c.Start(node.Config{Voters: 1, Shards: 1})
 		crashes := map[*seguetest.Node]chan struct{}{}
 

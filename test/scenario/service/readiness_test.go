@@ -16,7 +16,7 @@ import (
 
 func TestSingleProbeOutlastsAPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		cfg := release("1.0.0")
 		cfg.Expect, cfg.Join = 3, []string{c.Addr("node1")}
 
@@ -48,7 +48,7 @@ func TestSingleProbeOutlastsAPartition(t *testing.T) {
 
 func TestNodeThatWasNeverAdmittedExitsWithAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Launch(node.Config{Join: []string{c.Addr("absent")}})
 		c.Advance(5 * time.Second)
 
@@ -134,7 +134,7 @@ func TestSingleProbeFailsBehindAnIdleProxy(t *testing.T) {
 // If these nodes passed the probe, an orchestrator would stop the old ones, and the service would start empty.
 func TestSingleProbeFailsBesideAClusterOfAnotherName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		cfg := release("1.0.0")
 		c.Start(cfg)
 

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -106,7 +107,7 @@ func TestPoisonedProcessStaysPoisoned(t *testing.T) {
 	for name, policy := range map[string]node.OnLost{"refuse": node.Refuse, "empty": node.Empty} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				cfg := release("1.0.0", node.WhenLost(policy))
 				cfg.Name = "a"
 				cfg.DataDir = t.TempDir()
@@ -159,7 +160,7 @@ func TestCheckpointKeepsTheEntriesOfANewerRelease(t *testing.T) {
 		}))
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		older := node.Config{Name: "old", DataDir: t.TempDir(), Checkpoint: true, Kinds: []node.Kind{shelfKind()}}
 		newer := node.Config{Release: "2.0.0", Kinds: []node.Kind{annexed}}
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -30,7 +31,7 @@ type quorum struct {
 func newQuorum(t *testing.T, durable bool) *quorum {
 	t.Helper()
 
-	q := &quorum{Cluster: seguetest.New(t), owners: map[string]string{}}
+	q := &quorum{Cluster: testcluster.Volatile(seguetest.New(t)), owners: map[string]string{}}
 
 	for range 4 {
 		cfg := release("1.0.0")

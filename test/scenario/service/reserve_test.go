@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/store/diskstore"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
@@ -39,7 +40,7 @@ func TestReserveLeavesRoomToDelete(t *testing.T) {
 		disk := &fillingStore{Store: memstore.New(memstore.Config{}).Open()}
 		disk.mib.Store(150)
 
-		c, cfg := seguetest.New(t), release("1.0.0", action("write", func(*node.Turn, *counter) error { return nil }))
+		c, cfg := testcluster.Volatile(seguetest.New(t)), release("1.0.0", action("write", func(*node.Turn, *counter) error { return nil }))
 		cfg.DataDir, cfg.Durability = t.TempDir(), node.DurabilitySync
 		cfg.Store = disk
 		n := c.Start(cfg)
@@ -91,7 +92,7 @@ func startFilling(t *testing.T, c *seguetest.Cluster, cfg node.Config) (*seguete
 
 func TestTimersWaitForDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n, disk := startFilling(t, c, release("1.0.0", action("later", func(t *node.Turn, _ *counter) error {
 			return errors.Join(t.After("first", time.Second, tick{}), t.After("second", 15*time.Second, tick{}))
 		})))
@@ -107,7 +108,7 @@ func TestTimersWaitForDiskSpace(t *testing.T) {
 
 func TestFullMirrorIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, cfg := seguetest.New(t), release("1.0.0", node.Mirrors(1))
+		c, cfg := testcluster.Volatile(seguetest.New(t)), release("1.0.0", node.Mirrors(1))
 		owner, _ := startFilling(t, c, cfg)
 		_, disk := startFilling(t, c, cfg)
 

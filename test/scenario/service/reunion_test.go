@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -19,7 +20,7 @@ func TestLossJustAfterAQuarantineIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fail := func(int) (int, error) { return 0, errors.New("a bug") }
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		c.Launch(node.Config{}) // a keeper has the vote
 		old := c.Start(inboxRelease("1.0.0", 1))
 		c.Start(inboxRelease("1.1.0", 2, schema.Lens(1, "Letters are recounted.", schema.Convert("Letters", fail, fail))))

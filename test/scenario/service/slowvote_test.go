@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -18,7 +19,7 @@ func TestVotePassesToASlowNode(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		cfg := node.Config{Release: "1.0.0", Voters: 1}
 		old, next := c.Start(cfg), c.Start(cfg)
 

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/stream"
@@ -23,7 +24,7 @@ import (
 func TestAReplacedAnswerResetsItsFollowers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, v := seguetest.New(t), oldChat(plenty)
+		c, v := testcluster.Volatile(seguetest.New(t)), oldChat(plenty)
 		n := c.Start(v.Config)
 		v.post(t, n, 0)
 
@@ -78,7 +79,7 @@ func TestAReplacedAnswerResetsItsFollowers(t *testing.T) {
 func TestAFollowerOfAMissingProcessIsOwedItsFirstEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, v := seguetest.New(t), oldChat(node.Retention{Count: 2})
+		c, v := testcluster.Volatile(seguetest.New(t)), oldChat(node.Retention{Count: 2})
 		n := c.Start(v.Config)
 
 		follower := record(v.lines.Follow(t.Context(), n.Node, "a", stream.Oldest))
@@ -91,7 +92,7 @@ func TestAFollowerOfAMissingProcessIsOwedItsFirstEvents(t *testing.T) {
 func TestFollowersChooseAVersion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, v := seguetest.New(t), newChat(plenty)
+		c, v := testcluster.Volatile(seguetest.New(t)), newChat(plenty)
 		n := c.Start(v.Config)
 		v.post(t, n, 2)
 

@@ -17,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/stream"
@@ -25,7 +26,7 @@ import (
 func TestFollowersSurviveADeploy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		ctx := t.Context()
 		v1, v2 := oldChat(plenty), newChat(plenty)
@@ -86,7 +87,7 @@ func TestFollowersSurviveADeploy(t *testing.T) {
 func TestGapsAndResets(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		ctx, v := t.Context(), oldChat(node.Retention{Count: 3, Age: time.Minute})
 		n := c.Start(v.Config)
@@ -149,7 +150,7 @@ func TestGapsAndResets(t *testing.T) {
 func TestEventsOfARolledBackTurnAreNotDelivered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		v := oldChat(node.Retention{Count: 2}, node.Snapshots())
 		n := c.Start(v.Config)
@@ -171,7 +172,7 @@ func TestEventsOfARolledBackTurnAreNotDelivered(t *testing.T) {
 func TestSlowFollowerCatchesUpWithItsOwnCopies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		v := newChat(plenty)
 		n := c.Start(v.Config)
@@ -209,7 +210,7 @@ func TestSlowFollowerCatchesUpWithItsOwnCopies(t *testing.T) {
 func TestAnswersComparesEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		keep := node.Retention{Count: 1000, Bytes: 1 << 20, Age: time.Hour}
 		v := oldChat(keep)
@@ -246,7 +247,7 @@ func TestAnswersComparesEvents(t *testing.T) {
 func TestQueryWithCursorLoadsAndConverts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		type (
 			before struct{ A int64 }
@@ -314,7 +315,7 @@ func TestInvalidDefinitions(t *testing.T) {
 func TestSlowDeactivationHoldsNoFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, ended := seguetest.New(t), make(chan struct{})
+		c, ended := testcluster.Volatile(seguetest.New(t)), make(chan struct{})
 
 		v := oldChat(plenty, node.OnActivate(func(context.Context, string, *room[oldLine]) (func(node.Reason), error) {
 			return func(node.Reason) { <-ended }, nil

@@ -21,6 +21,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/stream"
@@ -95,7 +96,7 @@ func expectFrames(t *testing.T, resp *http.Response, want ...string) string {
 func TestServerSentEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		v := newChat(node.Retention{Count: 2})
 		n, keeper := c.Start(v.Config), c.Start(keeperConfig())
@@ -149,7 +150,7 @@ func TestServerSentEvents(t *testing.T) {
 func TestRepairKeepsCursors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		v := newChat(plenty)
 		n := c.Start(v.Config)
@@ -197,7 +198,7 @@ func (c counted) MarshalJSON() ([]byte, error) {
 func TestFanOutEncodesOnceAndSpreadsDisconnects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		type event struct{ N counted }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/stream"
@@ -20,7 +21,7 @@ import (
 func TestPresence(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		v := oldChat(plenty)
 		owner := c.Start(v.Config)
@@ -78,7 +79,7 @@ func TestPresence(t *testing.T) {
 func TestOutageOfTheProcessExpiresNoMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		v := oldChat(plenty)
 		v.Name, v.DataDir = "only", t.TempDir()
@@ -113,7 +114,7 @@ func TestMembersStayUnderLoad(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				type work struct{}
 
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				v := oldChat(plenty, node.WithLimits(handoff.Limits{Mailbox: mailbox}),
 					node.On("work", func(*node.Turn, *room[oldLine], work) (struct{}, error) {
 						time.Sleep(503 * time.Millisecond)
@@ -147,7 +148,7 @@ func TestMembersStayUnderLoad(t *testing.T) {
 func TestAPanicAffectsOnlyItsMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, v := seguetest.New(t), oldChat(plenty, node.Snapshots())
+		c, v := testcluster.Volatile(seguetest.New(t)), oldChat(plenty, node.Snapshots())
 		n := c.Start(v.Config)
 
 		// All four followers wait for the process to exist, and then join in one batch.

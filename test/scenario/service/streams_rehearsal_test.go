@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -37,7 +38,7 @@ func TestPresenceTimerBlocksNoRelease(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				old := c.Start(lobby("1.0.0", grace))
 
 				_, err := node.Ask[struct{}](t.Context(), old.Node, "lobby/a", "open", struct{}{})
@@ -62,7 +63,7 @@ func TestLargeRoomsGetASampleOfTheReplays(t *testing.T) {
 
 		var runs atomic.Int64
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		v := oldChat(plenty, node.Query("peek", func(*node.Turn, *room[oldLine], struct{}) (peek, error) {
 			runs.Add(1)
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -40,7 +41,7 @@ func TestOnlyARestartThatMayLoseWritesResetsAnAnswer(t *testing.T) {
 func (r restartCase) run(t *testing.T) {
 	t.Helper()
 
-	c, disk := seguetest.New(t), memstore.New(memstore.Config{Shared: true})
+	c, disk := testcluster.Volatile(seguetest.New(t)), memstore.New(memstore.Config{Shared: true})
 	v := oldChat(plenty, node.Durable(r.durability))
 	v.Name, v.DataDir = "only", t.TempDir()
 	v.Store = disk.Open()
@@ -87,7 +88,7 @@ func TestAFailoverToTheMirrorKeepsAnAnswer(t *testing.T) {
 
 	for victim := range 3 { // one of them is the owner
 		synctest.Test(t, func(t *testing.T) {
-			c, disk := seguetest.New(t), memstore.New(memstore.Config{Shared: true})
+			c, disk := testcluster.Volatile(seguetest.New(t)), memstore.New(memstore.Config{Shared: true})
 			v := oldChat(plenty, node.Durable(node.DurabilityAsync), node.Mirrors(1))
 			nodes, stores := startThree(t, c, v.Config, disk)
 
@@ -110,7 +111,7 @@ func TestAFailoverToTheMirrorKeepsAnAnswer(t *testing.T) {
 func TestLostAsyncWritesResetAConnectedFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, disk := seguetest.New(t), memstore.New(memstore.Config{Shared: true})
+		c, disk := testcluster.Volatile(seguetest.New(t)), memstore.New(memstore.Config{Shared: true})
 		skip := node.On("skip", func(_ *node.Turn, r *room[oldLine], by int64) (struct{}, error) {
 			r.Said += by
 

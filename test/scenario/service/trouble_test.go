@@ -78,7 +78,7 @@ func TestFaultsAreVisibleUntilRepaired(t *testing.T) {
 		cfg := release("1.0.0", node.WithLimits(handoff.Limits{Mailbox: 2}), action("hang", blockedHandler(open)),
 			action("send", func(t *node.Turn, _ *counter) error { return t.Send("c/broken", tick{}) }))
 		cfg.Shards = 4
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(cfg)
 
 		unblock := sync.OnceFunc(func() { close(open) })
@@ -167,7 +167,7 @@ func TestTopRanksProcesses(t *testing.T) {
 				return none{}, nil
 			})))
 		cfg.Shards = 4
-		n := seguetest.New(t).Start(cfg)
+		n := testcluster.Volatile(seguetest.New(t)).Start(cfg)
 
 		if _, err := node.Ask[none](t.Context(), n.Node, "note/big", "fill", none{}); err != nil {
 			t.Fatal(err)

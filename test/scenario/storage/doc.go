@@ -4,5 +4,5 @@
 //   - distance: the round trips of the operations that visit every process.
 //   - fullstop: stops and restarts of all nodes of a production cluster.
 //   - passivation: durable processes that leave memory.
-//   - production: --production and the forecast of losses.
+//   - production: the default protection and the forecast of losses.
 package storage

@@ -82,7 +82,7 @@ func simulate(t *testing.T, flags string, test func(s *site), prepare ...func(*m
 
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{t: t, flags: flags, pages: map[string]int{}}
-		s.Cluster = testcluster.New(t, testcluster.Config{Latency: time.Millisecond, PollInterval: 100 * time.Millisecond})
+		s.Cluster = testcluster.New(t, testcluster.Config{Latency: time.Millisecond, PollInterval: 100 * time.Millisecond}).Protect()
 
 		for _, name := range []string{"a", "b", "c"} {
 			m := &machine{name: name}
@@ -126,7 +126,7 @@ func (s *site) start(group ...*machine) { s.startWith("", group...) }
 
 func (s *site) startWith(flags string, group ...*machine) {
 	for _, m := range group {
-		args := strings.Fields(fmt.Sprintf("--production --drain-timeout 5m --shards %d %s %s", shards, s.flags, flags))
+		args := strings.Fields(fmt.Sprintf("--production --durability off --drain-timeout 5m --shards %d %s %s", shards, s.flags, flags))
 
 		env := []string{"SEGUE_COOKIE_FILE=" + s.CookieFile(), "SEGUE_DATA_DIR=" + m.dir, "SEGUE_GATEWAY_TOKEN=token"}
 

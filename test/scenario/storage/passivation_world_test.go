@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -41,7 +42,7 @@ func in(t *testing.T, shared bool, test func(w *world)) {
 				w.dirs[name] = root + "/" + name
 			}
 
-			w.Cluster = seguetest.New(t)
+			w.Cluster = testcluster.Volatile(seguetest.New(t))
 			test(w)
 		})
 	})

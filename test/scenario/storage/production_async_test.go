@@ -147,7 +147,7 @@ func TestReplacingANodeAndItsStoreNeedsNoOperator(t *testing.T) {
 	})
 }
 
-// An installation with only --production can add the store, by a restart on its checkpoints or by a rollout.
+// An installation without durability can add the store, by a restart on its checkpoints or by a rollout.
 func TestAddingAsyncKeepsTheState(t *testing.T) {
 	t.Parallel()
 
@@ -174,7 +174,7 @@ func TestAddingAsyncKeepsTheState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := open(t, setup{machines: "abc", flags: "--production"})
+				s := open(t, setup{machines: "abc", flags: memoryFlags})
 				enable(s)
 				s.Advance(15 * time.Second)
 				s.expectHealthy()

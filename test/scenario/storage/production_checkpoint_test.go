@@ -25,9 +25,9 @@ func TestUnwritableCheckpointIsReported(t *testing.T) {
 	t.Parallel()
 
 	for flags, warns := range map[string]bool{
-		"--production":                    true,
-		"--production --checkpoint=false": false,
-		"--production --durability async": false,
+		memoryFlags:                         true,
+		memoryFlags + " --checkpoint=false": false,
+		"--production --durability async":   false,
 	} {
 		t.Run(flags, func(t *testing.T) {
 			t.Parallel()
@@ -93,7 +93,7 @@ func TestCheckpointEstimateIncludesMirrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := openEmpty(t, setup{machines: "abc", flags: "--production", extra: []node.Kind{kind}})
+				s := openEmpty(t, setup{machines: "abc", flags: memoryFlags, extra: []node.Kind{kind}})
 				pages := 0
 
 				for _, more := range []int{1, 4} {

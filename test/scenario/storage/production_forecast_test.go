@@ -18,18 +18,20 @@ func TestForecastComesTrue(t *testing.T) {
 	t.Parallel()
 
 	for name, u := range map[string]setup{
-		"defaults":    {machines: "abc"},
-		"mirrors":     {machines: "abc", flags: "--mirrors 1"},
-		"production":  {machines: "abc", flags: "--production"},
-		"guide":       {machines: "abc", flags: guideFlags},
-		"one machine": {machines: "aaa", flags: "--production --durability sync"},
-		"no version":  {machines: "abc", flags: "--production", release: "0.0.0-devel"},
-		"one node":    {machines: "a", flags: "--production"},
-		"sole async":  {machines: "a", flags: guideFlags},
-		"opted out":   {machines: "abc", flags: "--production --rollout-bake 0", kinds: map[string][]node.KindOption{"cart": {node.Mirrors(0)}}},
-		"one durable": {machines: "abc", kinds: map[string][]node.KindOption{"cart": nil, "order": {node.Durable(node.DurabilitySync)}}},
-		"database":    {machines: "abc", flags: "--production --durability sync", shared: true},
-		"async":       {machines: "abc", flags: "--production --durability async --auto-rollout=false", shared: true},
+		"defaults":     {machines: "abc"},
+		"sole default": {machines: "a"},
+		"volatile":     {machines: "abc", flags: "--volatile"},
+		"mirrors":      {machines: "abc", flags: "--volatile --mirrors 1"},
+		"memory":       {machines: "abc", flags: memoryFlags},
+		"guide":        {machines: "abc", flags: guideFlags},
+		"one machine":  {machines: "aaa", flags: "--production --durability sync"},
+		"no version":   {machines: "abc", flags: memoryFlags, release: "0.0.0-devel"},
+		"one node":     {machines: "a", flags: memoryFlags},
+		"sole async":   {machines: "a", flags: guideFlags},
+		"opted out":    {machines: "abc", flags: memoryFlags + " --rollout-bake 0", kinds: map[string][]node.KindOption{"cart": {node.Mirrors(0)}}},
+		"one durable":  {machines: "abc", flags: "--volatile", kinds: map[string][]node.KindOption{"cart": nil, "order": {node.Durable(node.DurabilitySync)}}},
+		"database":     {machines: "abc", flags: "--production --durability sync", shared: true},
+		"async":        {machines: "abc", flags: "--production --durability async --auto-rollout=false", shared: true},
 	} {
 		for scenario, cause := range map[admin.Scenario]func(*prodSite){
 			admin.NodeCrash:    func(s *prodSite) { s.crash(s.Node(0)) },
@@ -67,7 +69,7 @@ func TestFirstWriteSurvivesACrash(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		s := openEmpty(t, setup{machines: "abc", flags: "--production"})
+		s := openEmpty(t, setup{machines: "abc", flags: memoryFlags})
 		s.Await("a crash would lose nothing", func() bool { return s.predict(admin.NodeCrash) == admin.LosesNothing })
 		s.crash(s.Node(0))
 
@@ -81,7 +83,7 @@ func TestRestartedClusterIsHealthyOnlyWithMirrors(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, setup{machines: "abc", flags: "--production"})
+		s := open(t, setup{machines: "abc", flags: memoryFlags})
 		nodes := s.Nodes()
 		s.MustStop(nodes...)
 		s.restart(nodes...)
@@ -107,7 +109,7 @@ func TestRevisionDoesNotReplaceAVersion(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, setup{machines: "abc", flags: "--production --config-revision blue", release: "0.0.0-devel"})
+		s := open(t, setup{machines: "abc", flags: memoryFlags + " --config-revision blue", release: "0.0.0-devel"})
 
 		if got := s.predict(admin.BadRelease); got != admin.LosesUnknown {
 			t.Errorf("prediction = %s, want %s", got, admin.LosesUnknown)

@@ -46,7 +46,7 @@ func onWard(t *testing.T, name, flags string, test func(*ward)) {
 			w.prodSite = open(t, setup{flags: flags + " --fence-after 30s", machines: "abc", adjust: func(_ *prodSite, cfg *node.Config) {
 				cfg.Memory = w.memoryOf(cfg.Name)
 
-				if cfg.Durability != "" {
+				if cfg.Durability != node.DurabilityOff {
 					w.disks[cfg.Name] = memstore.New(memstore.Config{})
 					cfg.Store = w.disks[cfg.Name].Open()
 				}
@@ -373,8 +373,8 @@ func TestMirrorThatFellBehindServesForALostOwner(t *testing.T) {
 	for _, c := range []fallBehind{
 		{name: "store", flags: guideFlags},
 		{name: "store, drained meanwhile", flags: guideFlags, drains: true},
-		{name: "memory", flags: "--production"},
-		{name: "memory, in the next pairing", flags: "--production", pairs: true},
+		{name: "memory", flags: memoryFlags},
+		{name: "memory, in the next pairing", flags: memoryFlags, pairs: true},
 	} {
 		onWard(t, c.name, c.flags, c.run)
 	}
@@ -383,7 +383,7 @@ func TestMirrorThatFellBehindServesForALostOwner(t *testing.T) {
 func TestCopyThatIsBehindYieldsToTheMemoryLimit(t *testing.T) {
 	t.Parallel()
 
-	onWard(t, "memory", "--production", func(w *ward) {
+	onWard(t, "memory", memoryFlags, func(w *ward) {
 		owner, mirror := w.third, w.second
 		address := "cart/" + strconv.Itoa(w.keyOf(owner, mirror))
 

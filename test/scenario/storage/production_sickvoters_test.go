@@ -38,7 +38,7 @@ func TestSickVotersDoNotPassLeadershipAround(t *testing.T) {
 func TestLeaderRescuesItsQuorumAfterADelay(t *testing.T) {
 	t.Parallel()
 
-	onWard(t, "deploy", "--production", func(w *ward) {
+	onWard(t, "deploy", memoryFlags, func(w *ward) {
 		fresh := w.deploy("2.0.0", 3)
 		w.WaitReady(fresh...)
 		time.Sleep(3 * time.Second)

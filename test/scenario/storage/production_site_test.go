@@ -25,7 +25,8 @@ import (
 const (
 	keys = 40 // enough to use every shard
 
-	guideFlags = "--production --durability async" // as in docs/guides/production.md
+	guideFlags  = "--production --durability async"
+	memoryFlags = "--production --durability off" // only mirrors and checkpoints protect the state
 )
 
 type counter struct{ N int }
@@ -98,7 +99,7 @@ func openEmpty(t *testing.T, u setup) *prodSite {
 	t.Helper()
 
 	s := &prodSite{
-		Cluster: testcluster.New(t, testcluster.Config{PollInterval: 100 * time.Millisecond}), setup: u, t: t,
+		Cluster: testcluster.New(t, testcluster.Config{PollInterval: 100 * time.Millisecond}).Protect(), setup: u, t: t,
 		database: memstore.New(memstore.Config{Shared: true}), configs: map[*testcluster.Node]node.Config{},
 	}
 	if s.kinds == nil {

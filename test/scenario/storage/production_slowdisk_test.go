@@ -21,7 +21,7 @@ import (
 	"github.com/segue-cluster/segue/store/memstore"
 )
 
-const slowFlags = "--production --fence-after 30s --drain-timeout 10m --rollout-bake 3s"
+const slowFlags = memoryFlags + " --fence-after 30s --drain-timeout 10m --rollout-bake 3s"
 
 // A disk holds the Raft logs and the embedded stores of one machine.
 type disk struct{ sync atomic.Int64 }

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	guideFlags = "--production --durability async" // as in docs/guides/production.md
+	guideFlags = "--production --durability async"
 	shards     = 8
 	stageTime  = 8 * time.Second
 	latency    = time.Millisecond
@@ -69,7 +69,7 @@ func newSite(t *testing.T, p *plan) *site {
 	t.Helper()
 
 	s := &site{
-		Cluster: testcluster.New(t, testcluster.Config{Latency: latency, PollInterval: tick}), plan: p, t: t, began: time.Now(),
+		Cluster: testcluster.New(t, testcluster.Config{Latency: latency, PollInterval: tick}).Protect(), plan: p, t: t, began: time.Now(),
 		ledger: ledger{debts: map[string][]debt{}}, pages: map[string]*program{oldVersion: compile(p.base), newVersion: compile(p.next)},
 	}
 

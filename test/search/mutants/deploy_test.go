@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -75,7 +76,7 @@ func (d deployment) run(t *testing.T, report func(result)) {
 	t.Helper()
 
 	began, cfg := time.Now(), configOf("2.0.0", "new/"+d.to)
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	old := c.Start(configOf("1.0.0", "old/"+d.from))
 
 	next, err := c.TryLaunch(cfg)

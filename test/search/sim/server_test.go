@@ -85,7 +85,7 @@ func (s *server) start() {
 		Bind: s.host.IP() + ":" + gossipPort, Admin: s.host.IP() + ":" + adminPort, AdminToken: "sim",
 		Ops: s.host.IP() + ":" + opsPort, FenceAfter: s.w.plan.fence, BalanceAfter: balanceAfter,
 		HandoffTimeout: 20 * time.Second, DrainTimeout: time.Minute, FailoverAfter: s.w.plan.failoverOf(s.name),
-		DataDir: s.dir, Clock: s.clock, Kinds: []node.Kind{kindOf(s.release, s.w.plan.mirrors), copyKind(s.w.plan.mirrors)},
+		Volatile: true, DataDir: s.dir, Clock: s.clock, Kinds: []node.Kind{kindOf(s.release, s.w.plan.mirrors), copyKind(s.w.plan.mirrors)},
 		Logger: slog.New(&journal{w: s.w, node: s.name}), CallTimeout: s.w.plan.timeout,
 	}
 

@@ -171,7 +171,7 @@ func without(list []*machine, some ...*machine) []*machine {
 func (w *world) config(m *machine, r *run) node.Config {
 	cfg := node.Config{
 		Name: m.name, Release: m.release.String(), Kinds: w.withAnswers(r, w.withJamKind(w.kinds(r))), DataDir: m.dir, Shards: w.Shards, Checkpoint: w.Checkpoint,
-		Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, FenceEarly: true, DrainTimeout: drainTimeout,
+		Volatile: true, Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, FenceEarly: true, DrainTimeout: drainTimeout,
 		Logger: slog.New(slog.NewTextHandler(runLog{w.journal, r}, nil)).With("machine", m.name),
 	}
 

@@ -65,7 +65,7 @@ func drawSickPlan(seed uint64) sickPlan {
 			Nodes: pick(r, 3, 3, 3, 3, 4), Shards: pick[uint32](r, 3, 4, 6), Latency: pick(r, time.Millisecond, time.Millisecond, 10*time.Millisecond),
 			Passivate: chance(r, 40), Sections: chance(r, 50), Patches: chance(r, 25), Timers: chance(r, 50), Messages: chance(r, 50),
 			Hooks: chance(r, 25), Map: chance(r, 25), Locks: chance(r, 50), Evolution: drawEvolution(seed),
-			Backups: backupSettings{Keep: node.DefaultBackupKeep}, // as --production implies
+			Backups: backupSettings{Keep: node.DefaultBackupKeep}, // the default
 		},
 		phase: pick(r, atRest, atRest, atRest, inRehearsal, inStages, inStages, inBake, inTrial, inStop, inRollback, inReplacement),
 	}
@@ -151,7 +151,7 @@ func (w *sickWorld) configure(m *machine, r *run, cfg *node.Config) {
 	automatic := !w.manual && (slices.Contains(w.old, m) || slices.Contains(w.fresh, m)) // one that was stopped must not deploy itself
 
 	c, err := node.LoadConfig([]string{
-		"--production", "--durability=async", "--successor-wait=2m", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
+		"--production", "--durability=async", "--rollout-gates=answers,errors,latency,resources", "--successor-wait=2m", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
 		"--rollout-stages=50,100", "--rollout-stage-time=2s", "--rollout-bake=3s", fmt.Sprint("--auto-rollout=", automatic),
 	}, nil, io.Discard)
 	w.must(err)

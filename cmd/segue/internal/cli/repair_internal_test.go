@@ -149,7 +149,7 @@ func TestResetOfAParkedProcessNeedsForce(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 
-			cluster, dir := testcluster.NewLoopback(t), t.TempDir()
+			cluster, dir := testcluster.NewLoopback(t).Protect(), t.TempDir()
 			start := func(release string, kinds []node.Kind) console {
 				cfg, err := node.LoadConfig([]string{"--production", "--durability", "async", "--cookie-file", "unused"}, nil, io.Discard)
 				if err != nil {

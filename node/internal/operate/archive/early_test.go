@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -34,7 +35,7 @@ func simulateSlow(t *testing.T, test func(*slowSite)) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		s := &slowSite{site: &site{Cluster: seguetest.New(t), t: t, dirs: map[*seguetest.Node]string{}}, checked: map[string]bool{}}
+		s := &slowSite{site: &site{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, dirs: map[*seguetest.Node]string{}}, checked: map[string]bool{}}
 		s.add("1.0.0", 0)
 		s.change(0, rehearsed, change{Deposit: 100})
 		test(s)

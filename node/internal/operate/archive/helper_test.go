@@ -15,6 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -66,7 +67,7 @@ func simulate(t *testing.T, policy node.BackupPolicy, test func(*site)) {
 func open(t *testing.T, policy node.BackupPolicy) *site {
 	t.Helper()
 
-	s := &site{Cluster: seguetest.New(t), t: t, policy: policy, dirs: map[*seguetest.Node]string{}, hung: make(chan struct{})}
+	s := &site{Cluster: testcluster.Volatile(seguetest.New(t)), t: t, policy: policy, dirs: map[*seguetest.Node]string{}, hung: make(chan struct{})}
 	s.configs = map[*seguetest.Node]node.Config{}
 
 	t.Cleanup(func() { close(s.hung) })

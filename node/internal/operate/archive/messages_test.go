@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -54,7 +55,7 @@ func restoreAmidPayments(t *testing.T, scheduled, existing bool) {
 		}),
 		node.Query("get", func(_ *node.Turn, a *account, _ get) (view, error) { return view{Balance: a.Balance}, nil }))
 
-	s := &site{Cluster: seguetest.New(t), t: t}
+	s := &site{Cluster: testcluster.Volatile(seguetest.New(t)), t: t}
 	s.nodes = append(s.nodes, s.Start(node.Config{
 		Kinds: []node.Kind{kind}, Backups: node.BackupPolicy{Every: time.Minute, Dir: t.TempDir()}, Logger: slog.New(slog.DiscardHandler),
 	}))

@@ -31,7 +31,7 @@ const (
 )
 
 var (
-	errNotKept = errors.New("no node keeps backups; start them with --production or --backup-keep, and a data directory")
+	errNotKept = errors.New("no node keeps backups; start them with a data directory, and without --volatile or --backup-keep off")
 	errYielded = errors.New("a rollout or restore needs a backup first")
 )
 

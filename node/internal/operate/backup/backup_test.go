@@ -15,6 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -75,7 +76,7 @@ func TestGoldenBackup(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && os.Getenv("UPDATE_GOLDEN") == "1" {
-			old := seguetest.New(t).Start(v1())
+			old := testcluster.Volatile(seguetest.New(t)).Start(v1())
 			populate(t, old)
 
 			if _, err := old.Admin().BackupToFile(t.Context(), path, nil); err != nil {
@@ -88,7 +89,7 @@ func TestGoldenBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(v2())
 		mustRestore(t, n, file)
 		checkPopulation(t, c, n, true)
@@ -97,7 +98,7 @@ func TestGoldenBackup(t *testing.T) {
 
 func TestRestoreIntoNewerReleaseWithOtherShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		from := seguetest.New(t)
+		from := testcluster.Volatile(seguetest.New(t))
 		old, other := from.Start(v1()), from.Start(v1())
 		populate(t, old)
 
@@ -110,7 +111,7 @@ func TestRestoreIntoNewerReleaseWithOtherShards(t *testing.T) {
 
 		from.Stop(old, other)
 
-		c, cfg := seguetest.New(t), v2(node.Mirrors(1))
+		c, cfg := testcluster.Volatile(seguetest.New(t)), v2(node.Mirrors(1))
 		cfg.Shards = 3
 		n := c.Start(cfg)
 		c.Start(cfg)
@@ -141,7 +142,7 @@ func TestTransfersBalanceWhileShardsMove(t *testing.T) {
 	const size = 24
 
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(v1())
 		c.Start(v1())
 
@@ -180,7 +181,7 @@ func TestTransfersBalanceWhileShardsMove(t *testing.T) {
 		traffic.Wait()
 		c.Stop(c.Nodes()...)
 
-		c = seguetest.New(t)
+		c = testcluster.Volatile(seguetest.New(t))
 		n = c.Start(v2())
 		mustRestore(t, n, out.file.Bytes())
 		c.Advance(10 * time.Second)
@@ -212,14 +213,14 @@ func TestWaitingMessageIsDeliveredOnce(t *testing.T) {
 			return accountV1{}, segue.ErrNotFound
 		})
 
-		old := seguetest.New(t).Start(v1(unavailable))
+		old := testcluster.Volatile(seguetest.New(t)).Start(v1(unavailable))
 		call(t, old, "account/from", transfer{To: "account/to", Cents: 7})
 		call(t, old, "account/from", end{})
 		synctest.Wait()
 
 		file, _ := backUp(t, old)
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(v2())
 		mustRestore(t, n, file)
 		c.Advance(10 * time.Second)
@@ -229,7 +230,7 @@ func TestWaitingMessageIsDeliveredOnce(t *testing.T) {
 
 func TestQuarantinedAndParkedProcesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(v1())
 		odd := call(t, old, "account/odd", fill{Note: "odd", Items: 2})
 
@@ -254,7 +255,7 @@ func TestQuarantinedAndParkedProcesses(t *testing.T) {
 			t.Errorf("backup with a quarantined process = %+v", b)
 		}
 
-		n := seguetest.New(t).Start(v2())
+		n := testcluster.Volatile(seguetest.New(t)).Start(v2())
 
 		_, err = restore(t, n, quarantined, admin.RestoreOptions{})
 		wantError(t, err, segue.ErrRefused, "cannot read 1 of the 21 processes, such as account/odd")
@@ -273,7 +274,7 @@ func TestQuarantinedAndParkedProcesses(t *testing.T) {
 			t.Errorf("backup with a parked process = %+v", b)
 		}
 
-		n = seguetest.New(t).Start(v1())
+		n = testcluster.Volatile(seguetest.New(t)).Start(v1())
 
 		_, err = restore(t, n, parked, admin.RestoreOptions{})
 		wantError(t, err, segue.ErrRefused, "cannot read 20 of the 21")
@@ -299,7 +300,7 @@ func TestQuarantinedAndParkedProcesses(t *testing.T) {
 
 func TestIncompleteBackupFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 
 		cfg := v1()
 		cfg.Expect, cfg.Join = 3, []string{c.Addr("node1")}

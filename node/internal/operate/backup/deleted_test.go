@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -29,7 +30,7 @@ func TestRepliesOfDeletedProcessesAreNotSaved(t *testing.T) {
 			return node.CallOnce[user](t.Context(), n.Node, fmt.Sprint("request", request), "user/"+key, register{key + "@example.com"})
 		}
 
-		n := seguetest.New(t).Start(users)
+		n := testcluster.Volatile(seguetest.New(t)).Start(users)
 
 		for request := range requests {
 			for _, key := range []string{"kept", "deleted"} {
@@ -48,7 +49,7 @@ func TestRepliesOfDeletedProcessesAreNotSaved(t *testing.T) {
 			t.Error("the backup has a reply of the deleted process")
 		}
 
-		fresh := seguetest.New(t).Start(users)
+		fresh := testcluster.Volatile(seguetest.New(t)).Start(users)
 		mustRestore(t, fresh, file)
 
 		if got, err := send(fresh, "kept", requests-1); err != nil || got.Mail != "kept@example.com" {

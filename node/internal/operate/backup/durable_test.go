@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -22,7 +23,7 @@ func TestRestoreIsDurableWhenItReturns(t *testing.T) {
 	for _, level := range []node.Durability{node.DurabilitySync, node.DurabilityAsync} {
 		t.Run(string(level), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				old := c.Start(v1())
 				populate(t, old)
 
@@ -31,7 +32,7 @@ func TestRestoreIsDurableWhenItReturns(t *testing.T) {
 				c.Stop(old)
 
 				disk := memstore.New(memstore.Config{SyncTime: time.Millisecond})
-				c, cfg := seguetest.New(t), v2()
+				c, cfg := testcluster.Volatile(seguetest.New(t)), v2()
 				cfg.Name = "machine"
 				cfg.DataDir = t.TempDir()
 				cfg.Durability = level
@@ -59,7 +60,7 @@ func TestRestoreIsDurableWhenItReturns(t *testing.T) {
 // A process that arrives poisoned has no better copy, so the node must not keep looking for one.
 func TestStoredPoisonedProcessIsNotRolledBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(v1())
 		populate(t, old)
 
@@ -67,7 +68,7 @@ func TestStoredPoisonedProcessIsNotRolledBack(t *testing.T) {
 		c.Stop(old)
 
 		database := slowDatabase()
-		c, cfg := seguetest.New(t), v1()
+		c, cfg := testcluster.Volatile(seguetest.New(t)), v1()
 		cfg.Durability = node.DurabilitySync
 		cfg.Store = database.Open()
 		cfg.Logger = nil
@@ -89,7 +90,7 @@ func TestStoredPoisonedProcessIsNotRolledBack(t *testing.T) {
 
 func TestPassivatedProcessesAreSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, cfg := seguetest.New(t), v1()
+		c, cfg := testcluster.Volatile(seguetest.New(t)), v1()
 		cfg.Durability = node.DurabilitySync
 		cfg.Store = slowDatabase().Open()
 		cfg.PassivateAfter = time.Second
@@ -117,7 +118,7 @@ func TestPassivatedProcessesAreSaved(t *testing.T) {
 		file, _ := backUp(t, old)
 		c.Stop(old)
 
-		c = seguetest.New(t)
+		c = testcluster.Volatile(seguetest.New(t))
 		n := c.Start(v2())
 		mustRestore(t, n, file)
 		c.Advance(5*time.Minute + 10*time.Second)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -17,7 +18,7 @@ func TestInspectedProcessIsReleased(t *testing.T) {
 		const count = 100
 
 		file := timedAccounts(t, count)
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n := c.Start(v1())
 
 		truncated := bytes.NewReader(file[:len(file)-50])

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -26,14 +27,14 @@ func TestRestoredRequestIDsReachMirrors(t *testing.T) {
 			}
 		}
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(v1())
 		depositOnce(old)
 
 		file, _ := backUp(t, old)
 		c.Stop(old)
 
-		c = seguetest.New(t)
+		c = testcluster.Volatile(seguetest.New(t))
 		cfg := v1(node.Mirrors(1))
 		cfg.Expect, cfg.Shards = 3, 6
 		cfg.Join = []string{c.Addr("node1")}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -46,7 +47,7 @@ type pair struct {
 func newPair(t *testing.T) *pair {
 	t.Helper()
 
-	p := &pair{t: t, c: seguetest.New(t)}
+	p := &pair{t: t, c: testcluster.Volatile(seguetest.New(t))}
 	p.n = p.c.Start(v1(
 		node.Snapshots(),
 		node.OnActivate(func(_ context.Context, key string, _ *accountV1) (func(node.Reason), error) {

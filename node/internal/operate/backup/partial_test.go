@@ -16,6 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -85,7 +86,7 @@ func TestRestoreLost(t *testing.T) {
 	for name, policy := range map[string]node.OnLost{"refuse": node.Refuse, "empty": node.Empty} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, file, lost := loseSome(t, seguetest.New(t), node.WhenLost(policy))
+				n, file, lost := loseSome(t, testcluster.Volatile(seguetest.New(t)), node.WhenLost(policy))
 				rebuilt, lost := lost[0], lost[1:]
 
 				if _, err := n.Admin().ResetProcess(t.Context(), rebuilt); err != nil {
@@ -130,7 +131,7 @@ func acceptLosses(t *testing.T, n *seguetest.Node) {
 // Clients recreate lost processes while they are restored. Whichever comes first, no write is lost.
 func TestRestoreLostKeepsConcurrentWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n, file, lost := loseSome(t, c, node.WhenLost(node.Empty))
 
 		var writers sync.WaitGroup
@@ -158,7 +159,7 @@ func TestRestoreLostKeepsConcurrentWrites(t *testing.T) {
 
 func TestLossesAreRecordedInBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, earlier, lost := loseSome(t, seguetest.New(t))
+		n, earlier, lost := loseSome(t, testcluster.Volatile(seguetest.New(t)))
 
 		file, b := backUp(t, n)
 		if b.Processes != uint64(population-len(lost)) || len(b.Losses) == 0 {
@@ -168,7 +169,7 @@ func TestLossesAreRecordedInBackups(t *testing.T) {
 		_, err := node.Call[view](t.Context(), n.Node, lost[0], get{})
 		wantError(t, err, segue.ErrProcessLost, lost[0])
 
-		fresh := seguetest.New(t).Start(v2())
+		fresh := testcluster.Volatile(seguetest.New(t)).Start(v2())
 
 		_, err = restore(t, fresh, file, admin.RestoreOptions{})
 		wantError(t, err, segue.ErrRefused, "--accept-losses")
@@ -198,7 +199,7 @@ func TestLossesAreRecordedInBackups(t *testing.T) {
 
 func TestReplaceSelected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(v1())
 
 		for i := range 13 {
@@ -210,7 +211,7 @@ func TestReplaceSelected(t *testing.T) {
 		file, _ := backUp(t, old)
 		c.Stop(old)
 
-		c = seguetest.New(t)
+		c = testcluster.Volatile(seguetest.New(t))
 		n := c.Start(v2())
 		mustRestore(t, n, file)
 
@@ -256,14 +257,14 @@ func TestReplaceSelected(t *testing.T) {
 
 func TestBadSelectionsChangeNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		old := c.Start(v1())
 		call(t, old, account(1), deposit{1})
 		call(t, old, account(2), fill{Note: "odd"})
 		file, _ := backUp(t, old)
 		c.Stop(old)
 
-		n := seguetest.New(t).Start(v2())
+		n := testcluster.Volatile(seguetest.New(t)).Start(v2())
 		call(t, n, account(1), deposit{5})
 
 		for _, bad := range []struct {
@@ -328,7 +329,7 @@ func undeliveredTransfer(t *testing.T, c *seguetest.Cluster) (*seguetest.Node, [
 
 func TestInterruptedPartialRestoreLeavesNothingStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := seguetest.New(t).Start(v1())
+		n := testcluster.Volatile(seguetest.New(t)).Start(v1())
 		call(t, n, account(1), deposit{1})
 		file, _ := backUp(t, n)
 		call(t, n, account(1), deposit{10})
@@ -348,7 +349,7 @@ func TestInterruptedPartialRestoreLeavesNothingStaged(t *testing.T) {
 
 func TestSavedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		n, file := undeliveredTransfer(t, c)
 
 		// The receiver still remembers the delivery, which the restore undoes.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -17,7 +18,7 @@ func TestBackupOfAnotherClusterIsNotReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "nightly")
 
-		n := seguetest.New(t).Start(v1())
+		n := testcluster.Volatile(seguetest.New(t)).Start(v1())
 		call(t, n, account(0), deposit{1})
 
 		for range 2 {
@@ -33,7 +34,7 @@ func TestBackupOfAnotherClusterIsNotReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		empty := seguetest.New(t).Start(v1())
+		empty := testcluster.Volatile(seguetest.New(t)).Start(v1())
 
 		for _, good := range [][]byte{current, released} {
 			os.WriteFile(path, good, 0o600)
@@ -50,7 +51,7 @@ func TestBackupOfAnotherClusterIsNotReplaced(t *testing.T) {
 
 func TestBackupReplacesItsFileAfterACrashWithAsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, path := seguetest.New(t), filepath.Join(t.TempDir(), "nightly")
+		c, path := testcluster.Volatile(seguetest.New(t)), filepath.Join(t.TempDir(), "nightly")
 
 		cfg := v1()
 		cfg.DataDir, cfg.Durability = t.TempDir(), node.DurabilityAsync

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -73,7 +74,7 @@ func TestResidueIsSaved(t *testing.T) {
 	for _, where := range []string{"in memory", "passive"} {
 		t.Run(where, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, disk := seguetest.New(t), slowDatabase()
+				c, disk := testcluster.Volatile(seguetest.New(t)), slowDatabase()
 
 				start := func(cfg node.Config) *seguetest.Node {
 					if where == "passive" {
@@ -118,13 +119,13 @@ func TestResidueIsSaved(t *testing.T) {
 				file, _ := backUp(t, old)
 				c.Stop(old)
 
-				c, disk = seguetest.New(t), slowDatabase()
+				c, disk = testcluster.Volatile(seguetest.New(t)), slowDatabase()
 				next = start(newShelves())
 				mustRestore(t, next, file)
 				check(next, 1)
 				c.Stop(next)
 
-				c, disk = seguetest.New(t), slowDatabase()
+				c, disk = testcluster.Volatile(seguetest.New(t)), slowDatabase()
 				old = start(oldShelves())
 				mustRestore(t, old, file)
 				c.Advance(time.Minute)

@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -23,7 +24,7 @@ import (
 func timedAccounts(t *testing.T, count int) []byte {
 	t.Helper()
 
-	c := seguetest.New(t)
+	c := testcluster.Volatile(seguetest.New(t))
 	n := c.Start(v1())
 
 	for i := range count {
@@ -39,7 +40,7 @@ func timedAccounts(t *testing.T, count int) []byte {
 func TestRefusalsChangeNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := timedAccounts(t, 10)
-		n := seguetest.New(t).Start(v1())
+		n := testcluster.Volatile(seguetest.New(t)).Start(v1())
 
 		flipped := slices.Clone(file)
 		flipped[len(file)-100] ^= 1
@@ -67,7 +68,7 @@ func TestResumeInterruptedUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file, other := timedAccounts(t, 100), timedAccounts(t, 1)
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		first := c.Start(v1())
 
 		interruptRestore(t, first, file)
@@ -112,7 +113,7 @@ func TestResumeKeepsStartedProcesses(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		cfg := v1(node.OnActivate(func(context.Context, string, *accountV1) (func(node.Reason), error) {
 			if started.Add(1) == 5 {
 				interrupt()

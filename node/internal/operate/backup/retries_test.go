@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -32,7 +33,7 @@ const retryDelay = 20 * time.Second
 func newFailingBank(t *testing.T) *failingBank {
 	t.Helper()
 
-	b := &failingBank{t: t, c: seguetest.New(t)}
+	b := &failingBank{t: t, c: testcluster.Volatile(seguetest.New(t))}
 	b.n = b.c.Start(v1(
 		node.On("send", func(t *node.Turn, _ *accountV1, m sendTo) (view, error) {
 			return view{}, t.Send(m.Address, credit{100})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -57,7 +58,7 @@ func TestInterruptedRestoreDegradesTheStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := timedAccounts(t, 100)
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		first, second := c.Start(v1()), c.Start(v1())
 
 		interruptRestore(t, first, file)
@@ -82,7 +83,7 @@ func TestPassiveStagedProcessesDegradeTheStatusAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file, database := timedAccounts(t, 100), slowDatabase()
 
-		c, cfg := seguetest.New(t), v1()
+		c, cfg := testcluster.Volatile(seguetest.New(t)), v1()
 		cfg.Durability = node.DurabilitySync
 		cfg.Store = database.Open()
 		cfg.PassivateAfter = time.Second
@@ -106,7 +107,7 @@ func TestRefusedCallsDegradeTheStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := timedAccounts(t, 100)
 
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		owner, caller := c.Start(v1()), c.Start(v1())
 		interruptRestore(t, owner, file)
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/seguetest"
 )
 
@@ -23,12 +24,12 @@ func TestRestoredTimers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := seguetest.New(t)
+				c := testcluster.Volatile(seguetest.New(t))
 				n := c.Start(v1())
 
 				target := n
 				if test.options.Select == nil {
-					target = seguetest.New(t).Start(v1())
+					target = testcluster.Volatile(seguetest.New(t)).Start(v1())
 				}
 
 				call(t, n, account(0), later{10})

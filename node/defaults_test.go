@@ -1,0 +1,249 @@
+package node_test
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+)
+
+const defaultKeys = 24
+
+// plain returns the configuration of a node that sets no protection.
+func plain(name, release string) node.Config {
+	return node.Config{Name: name, Machine: name, Release: release, Kinds: []node.Kind{counterKind()}}
+}
+
+// startPlain starts a cluster that its first node forms, and adds 1 to each counter.
+func startPlain(t *testing.T, names ...string) *nodes {
+	t.Helper()
+
+	c := newFaultyNodes(t)
+	c.Protect()
+
+	for _, name := range names {
+		c.Start(plain(name, "1.0.0"))
+	}
+
+	c.Advance(10 * time.Second)
+	c.wantAdded(1)
+
+	return c
+}
+
+// wantAdded adds 1 to each counter.
+func (c *nodes) wantAdded(want int64) {
+	c.tb.Helper()
+
+	for i := range defaultKeys {
+		wantAdd(c.tb, c.Node(0), fmt.Sprint("counter/", i), 1, want)
+	}
+}
+
+func TestDefaultsSurviveACrashOfAllNodes(t *testing.T) {
+	t.Parallel()
+
+	for _, names := range [][]string{{"a"}, {"a", "b"}, {"a", "b", "c"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startPlain(t, names...)
+			c.Kill(c.Nodes()...)
+
+			for _, name := range names {
+				c.Launch(plain(name, "1.0.0"))
+			}
+
+			c.WaitReady(c.Nodes()...)
+			c.wantAdded(2)
+
+			c.Eventually(func() error {
+				if s, err := c.Node(0).Admin().Status(c.ctx); err != nil || s.Health != admin.Healthy {
+					return fmt.Errorf("%d nodes are %s: %q: %w", len(names), s.Health, s.Reasons, err)
+				}
+
+				return nil
+			})
+		})
+	}
+}
+
+func TestDefaultsSurviveTheLossOfTheFounder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startPlain(t, "a", "b", "c")
+		c.Kill(c.Node(0))
+		c.wantAdded(2)
+	})
+}
+
+func TestOneVoterStaysIfAskedFor(t *testing.T) {
+	t.Parallel()
+
+	for name, change := range map[string]func(*node.Config){
+		"voters":   func(cfg *node.Config) { cfg.Voters = 1 },
+		"volatile": func(cfg *node.Config) { cfg.Volatile = true },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFaultyNodes(t)
+			c.Protect()
+
+			for _, machine := range []string{"a", "b", "c"} {
+				cfg := plain(machine, "1.0.0")
+				change(&cfg)
+				c.Start(cfg)
+			}
+
+			c.Advance(10 * time.Second)
+
+			if r, err := c.Node(0).Admin().Raft(c.ctx); err != nil || r.Voters != 1 {
+				t.Errorf("%s: the cluster has %d voters, want 1; error %v", name, r.Voters, err)
+			}
+		})
+	}
+}
+
+func (c *nodes) awaitLatest(what string, ok func(admin.Rollout) bool) {
+	c.tb.Helper()
+
+	c.AwaitWithin(10*time.Minute, what, func() bool {
+		list, err := c.Node(0).Admin().Rollouts(c.ctx)
+
+		return err == nil && len(list) > 0 && ok(list[0])
+	})
+}
+
+func TestOperatorTakesOverAnAutomaticRollout(t *testing.T) {
+	t.Parallel()
+
+	for _, at := range []admin.Phase{admin.Gating, admin.Baking, admin.Completed} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startPlain(t, "old")
+			next := c.Launch(plain("new", "1.1.0"))
+			c.awaitLatest("the automatic rollout is "+string(at), func(ro admin.Rollout) bool { return ro.Automatic && ro.Phase == at })
+
+			request := admin.StartRequest{To: "1.1.0", Stages: []int{50, 100}, StageMS: admin.StageHold, RequestID: "script"}
+
+			ro, err := c.Node(0).Admin().StartRollout(c.ctx, request)
+			if err != nil || ro.Automatic != (at != admin.Gating) {
+				t.Fatalf("at %s, StartRollout() = %+v, %v", at, ro, err)
+			}
+
+			if !ro.Automatic {
+				c.Advance(5 * time.Minute)
+				c.awaitLatest("the operator's rollout is held", func(ro admin.Rollout) bool {
+					return ro.RequestID == "script" && ro.Phase == admin.Paused && 2*ro.Share.At == ro.Share.Total
+				})
+
+				if _, err := next.Admin().ResumeRollout(c.ctx, ro.Revision, admin.ResumeRequest{RequestID: "resume"}); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			c.WaitReady(next)
+			c.MustStop(c.Node(0))
+			c.wantAdded(2)
+		})
+	}
+}
+
+// A home is the home directory of a user whose nodes get no --data-dir.
+type home struct {
+	t           *testing.T
+	dir, cookie string
+}
+
+func (h home) config(flags ...string) node.Config {
+	h.t.Helper()
+
+	flags = append(flags, "--bind", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--shards", "2", "--cookie-file", h.cookie)
+
+	cfg, err := node.LoadConfig(flags, []string{"HOME=" + h.dir}, io.Discard)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+
+	cfg.App, cfg.Release = "shop", "1.0.0"
+	cfg.Kinds, cfg.Logger = []node.Kind{counterKind()}, nil
+
+	return cfg
+}
+
+// start runs a node until it is ready, and requires that it uses the directory with a number.
+func (h home) start(number string, flags ...string) *testcluster.Node {
+	h.t.Helper()
+
+	n, err := testcluster.StartNode(h.t.Context(), h.config(flags...), testcluster.NodeOptions{Output: h.t.Output()})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+
+	h.t.Cleanup(func() { n.Wait() })
+
+	c := testcluster.NewLoopback(h.t)
+	c.WaitReady(n)
+
+	if dir := filepath.Join(h.dir, ".local/state/segue/shop", number); lacks(n.Log.String(), []string{"default data directory", dir}) {
+		h.t.Errorf("the node has not logged %s", dir)
+	}
+
+	return n
+}
+
+func (h home) stop(n *testcluster.Node) {
+	h.t.Helper()
+	n.Terminate()
+
+	if err := n.Wait(); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func TestDefaultDataDirectoryFollowsTheState(t *testing.T) {
+	t.Parallel()
+
+	h := home{t, t.TempDir(), testcluster.NewCookieFile(t)}
+	first := h.start("1", "--name", "first")
+	wantAdd(t, first, "counter/a", 1, 1)
+
+	_, err := node.New(h.config())
+	says(t, err, "still running", "--join")
+
+	second := h.start("2", "--name", "second", "--join", first.Addr())
+	h.stop(first)
+	wantAdd(t, second, "counter/a", 1, 2)
+	h.stop(second)
+
+	_, err = node.New(home{t, h.dir, testcluster.NewCookieFile(t)}.config())
+	says(t, err, "another cookie", "--data-dir")
+
+	again := h.start("2", "--name", "first")
+	wantAdd(t, again, "counter/a", 1, 3)
+	h.stop(again)
+}
+
+func TestNodeWithoutAWritableDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
+
+	h := home{t, filepath.Join(t.TempDir(), "file"), testcluster.NewCookieFile(t)}
+	if err := os.WriteFile(h.dir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	_, err := node.New(h.config())
+	says(t, err, h.dir, "--data-dir", "--volatile")
+
+	n, err := node.New(h.config("--volatile"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := n.Close(); err != nil {
+		t.Error(err)
+	}
+}
