@@ -24,8 +24,8 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/net/rpc"
 	"github.com/segue-cluster/segue/internal/file/fsync"
+	"github.com/segue-cluster/segue/internal/net/rpc"
 	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
