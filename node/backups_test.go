@@ -41,7 +41,7 @@ func TestBadBackupSettings(t *testing.T) {
 		"--backup-keep 5000":                 "count from 1 to 1000",
 		"--backup-every 5s":                  "at least 1m",
 		"--backup-every 2d --backup-keep 1d": "at most the age",
-		"--backup-every 1h":                  "set data-dir or backup-dir",
+		"--backup-every 1h --volatile":       "set data-dir or backup-dir",
 	} {
 		cfg, err := node.LoadConfig(strings.Fields(flags+" --cookie-file cookie"), nil, io.Discard)
 		if err == nil {

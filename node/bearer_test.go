@@ -25,7 +25,7 @@ func TestTokenSources(t *testing.T) {
 		{args: []string{"--config", file(t, "gateway-token-file: "+path)}, env: []string{"SEGUE_GATEWAY_TOKEN=s3cret"}, want: "s3cret"},
 		{args: []string{"--gateway-token-file", path}, env: []string{"SEGUE_GATEWAY_TOKEN=s3cret"}, want: "filed", message: "overridden"},
 		{env: []string{"SEGUE_GATEWAY_TOKEN=s3cret", "SEGUE_GATEWAY_TOKEN_FILE=" + path}, want: "filed", message: "overridden"},
-		{env: []string{"SEGUE_GATEWAY_TOKEN="}, message: "requires no token"},
+		{env: []string{"SEGUE_GATEWAY_TOKEN="}, message: "has no token"},
 		{env: []string{"SEGUE_GATEWAY_TOKEN= "}, message: "only white space"},
 		{env: []string{"SEGUE_GATWAY_TOKEN=s3cret"}, message: "did you mean SEGUE_GATEWAY_TOKEN?"},
 		{env: []string{"SEGUE_GATEWAY_TOKEN_FILE=s3cret"}, message: "gateway-token-file: no such file"},

@@ -100,7 +100,7 @@ func TestCollectorSharesARegistry(t *testing.T) {
 }
 
 func TestCollectorBeforeRun(t *testing.T) {
-	n, err := node.New(node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Cookie: rand.Text()})
+	n, err := node.New(node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Cookie: rand.Text(), Volatile: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func onCount(_ *node.Turn, p *poll, _ struct{}) (pollCount, error) { return poll
 // startPolls runs a one-node cluster on loopback, whose polls have the given further options.
 func startPolls(options ...node.KindOption) (*node.Node, func()) {
 	n, err := node.New(node.Config{
-		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", Shards: 8,
+		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", Shards: 8, Volatile: true,
 		Kinds: []node.Kind{node.NewKind(Poll, append(options, Vote.On(onVote), Count.On(onCount))...)},
 	})
 	if err != nil {
@@ -64,7 +64,8 @@ func startPolls(options ...node.KindOption) (*node.Node, func()) {
 func Example() {
 	n, err := node.New(node.Config{
 		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0",
-		Kinds: []node.Kind{node.NewKind(Poll, Vote.On(onVote))},
+		Kinds:    []node.Kind{node.NewKind(Poll, Vote.On(onVote))},
+		Volatile: true, // a service sets DataDir instead, to keep its state
 	})
 	if err != nil {
 		panic(err)
@@ -256,7 +257,7 @@ func ExampleNode_Keys() {
 
 func ExampleNode_Serve() {
 	n, err := node.New(node.Config{
-		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Shards: 8,
+		App: "polls", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Shards: 8, Volatile: true,
 		Kinds: []node.Kind{node.NewKind(Poll, Vote.On(onVote))},
 	})
 	if err != nil {

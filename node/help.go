@@ -20,7 +20,7 @@ type settingGroup struct {
 // settingGroups returns each setting once. The first group has those of docs/guides/production.md.
 func settingGroups() []settingGroup {
 	return []settingGroup{
-		{"Run in production", []string{"cookie-file", "data-dir", "bind", "join", "expect", "ops", "admin", "production"}},
+		{"Run in production", []string{"cookie-file", "data-dir", "bind", "join", "expect", "ops", "admin"}},
 		{"Configure and monitor", []string{"config", "log-level", "log-format", "webhook", "webhook-token-file"}},
 		{"Control access", []string{"admin-token-file", "admin-read-token-file", "tls-cert-file", "tls-key-file"}},
 		{"Serve the JSON gateway", []string{
@@ -28,7 +28,7 @@ func settingGroups() []settingGroup {
 		}},
 		{"Deploy a release", []string{
 			"auto-rollout", "config-revision", "rollout-stages", "rollout-stage-time", "rollout-bake",
-			"rollout-traffic", "rollout-local-paths", "rollout-asset-paths", "takeover",
+			"production", "rollout-traffic", "rollout-local-paths", "rollout-asset-paths", "takeover",
 		}},
 		{"Choose gates", []string{"rollout-gates", "rollout-resources", "rollout-require-data", "gate-credentials-file"}},
 		{"Call hooks during a rollout", []string{

@@ -85,7 +85,7 @@ func TestUsageListsOwnFlagsBeforePrefixedSettings(t *testing.T) {
 	rest := strings.Join(strings.Fields(out.String()), " ")
 
 	for _, want := range []string{
-		"shop --segue-production --segue-durability async",
+		"shop --segue-cookie-file cookie --segue-data-dir data",
 		"Flags of this program: --bind ADDRESS address of the shop (default :8080) --verbose log each order Run in production:",
 		"--segue-bind HOST:PORT", "--segue-ephemeral-data-dir --segue-data-dir is deleted", "segue rehearse --backup",
 		"SEGUE_DATA_DIR for --segue-data-dir",

@@ -18,6 +18,7 @@ func configuredNode(t *testing.T, configure func(*Config), environ ...string) *N
 	t.Helper()
 
 	s := Service{App: "pages", Release: "1.0.0", Configure: func(c *Config) error {
+		c.Volatile = true
 		configure(c)
 
 		return nil

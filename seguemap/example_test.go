@@ -37,7 +37,7 @@ func Example() {
 
 // startNode runs a one-node cluster on loopback.
 func startNode(kinds ...node.Kind) (*node.Node, func()) {
-	cfg := node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Cookie: rand.Text(), Shards: 8, Kinds: kinds}
+	cfg := node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", Cookie: rand.Text(), Shards: 8, Kinds: kinds, Volatile: true}
 
 	n, err := node.New(cfg)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguemap"
 	"github.com/segue-cluster/segue/seguetest"
@@ -183,7 +184,7 @@ func TestValueSizes(t *testing.T) {
 
 func TestLostCacheEntriesAreAbsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := seguetest.New(t)
+		c := testcluster.Volatile(seguetest.New(t))
 		c.Start(node.Config{})
 		check(t, start(c, "1.0.0", counters, node.WhenLost(node.Empty)).Put(t.Context(), "k", 5))
 		c.Advance(5 * time.Second)

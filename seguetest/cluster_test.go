@@ -112,7 +112,7 @@ func TestClustersUseOneStoreInTurn(t *testing.T) {
 func TestStopWritesCheckpointAndKillDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := seguetest.New(t)
-		cfg := node.Config{Name: "a", DataDir: t.TempDir(), Checkpoint: true, Kinds: oldKinds()}
+		cfg := node.Config{Name: "a", DataDir: t.TempDir(), Volatile: true, Checkpoint: true, Kinds: oldKinds()}
 		first := c.Start(cfg)
 		wantVisit(t, first, 1)
 
@@ -129,6 +129,16 @@ func TestStopWritesCheckpointAndKillDoesNot(t *testing.T) {
 		if _, err := node.Call[visit](t.Context(), c.Start(cfg).Node, "page/home", visit{1}); !errors.Is(err, segue.ErrProcessLost) {
 			t.Errorf("call after Kill = %v, want %v", err, segue.ErrProcessLost)
 		}
+	})
+}
+
+func TestKilledNodeKeepsItsStateByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, cfg := seguetest.New(t), node.Config{Name: "a", Kinds: oldKinds()}
+		first := c.Start(cfg)
+		wantVisit(t, first, 1)
+		c.Kill(first)
+		wantVisit(t, c.Start(cfg), 2)
 	})
 }
 

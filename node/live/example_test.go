@@ -51,7 +51,7 @@ func boardRoutes(n *node.Node, mux *http.ServeMux) {
 // A page posts under the name that Authorize gives it, and only to the boards that Authorize allows.
 func Example() {
 	n, err := node.New(node.Config{
-		App: "boards", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Shards: 8, Kinds: []node.Kind{Boards},
+		App: "boards", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Shards: 8, Kinds: []node.Kind{Boards}, Volatile: true,
 	})
 	if err != nil {
 		panic(err)
