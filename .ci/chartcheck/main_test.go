@@ -13,12 +13,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-const chartDir = "../../deploy/helm/segue"
+const (
+	chartDir = "../../deploy/helm/segue"
+	accepted = "ephemeralState=true" // lets an install do without volumes and a database
+)
 
 func render(t *testing.T, upgrade bool, values ...string) []runtime.Object {
 	t.Helper()
 
-	objects, err := check(chartDir, "shop", upgrade, values)
+	objects, err := check(chartDir, "shop", upgrade, append([]string{accepted}, values...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,8 +203,23 @@ func TestEnvironment(t *testing.T) {
 		{"releases={1.0.0,1.0.1},production=false", false, "shop-1-0-1", "SEGUE_AUTO_ROLLOUT", ""},
 		{"", false, "shop", "SEGUE_PRODUCTION", "true"},
 		{"production=false", false, "shop", "SEGUE_PRODUCTION", ""},
-		{"expect=0", false, "shop", "SEGUE_PRODUCTION", ""},
+		{"expect=0", false, "shop", "SEGUE_PRODUCTION", "true"},
+		{"", false, "shop", "SEGUE_VOLATILE", ""},
+		{"production=false", false, "shop", "SEGUE_VOLATILE", "true"},
+		{"keepers.replicas=3", false, "shop-keeper", "SEGUE_VOLATILE", ""},
+		{"keepers.replicas=3,production=false", false, "shop-keeper", "SEGUE_VOLATILE", "true"},
+		{"", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", ""},
+		{"production=false", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", ""},
+		{"gateway.token=false", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", "true"},
+		{"gateway.token=false,gateway.enabled=false", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", ""},
+		{"gateway.token=false,keepers.replicas=3", false, "shop-keeper", "SEGUE_GATEWAY_NO_TOKEN", ""},
+		{"gateway.token=false,settings.gateway-token-file=/t", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", ""},
+		{"gateway.token=false,env[0].name=SEGUE_GATEWAY_TOKEN,env[0].value=t", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", ""},
+		{"gateway.token=false,settings.gateway-no-token=false", false, "shop", "SEGUE_GATEWAY_NO_TOKEN", "false"},
 		{"gateway.token=false", false, "shop", "SEGUE_PRODUCTION", ""},
+		{"gateway.token=false", false, "shop", "SEGUE_MIRRORS", "1"},
+		{"gateway.token=false", false, "shop", "SEGUE_BACKUP_KEEP", "5,7d"},
+		{"gateway.token=false,settings.mirrors=0", false, "shop", "SEGUE_MIRRORS", "0"},
 		{"production=true,gateway.token=false,env[0].name=SEGUE_GATEWAY_TOKEN,env[0].value=t", true, "shop", "SEGUE_PRODUCTION", "true"},
 		{"", false, "shop", "SEGUE_CHECKPOINT", "false"},
 		{"persistence.enabled=true,releases={x}", false, "shop-x", "SEGUE_CHECKPOINT", "true"},
@@ -250,11 +268,11 @@ func TestEnvironment(t *testing.T) {
 		{"gateway.token=false", false, "shop", "SEGUE_GATEWAY_TOKEN_FILE", ""},
 		{"gateway.enabled=false", false, "shop", "SEGUE_GATEWAY", ""},
 		{"postgres.enabled=true", true, "shop", "SEGUE_EXPECT", "3"},
-		{"", false, "shop", "SEGUE_DURABILITY", "async"},
-		{"persistence.enabled=true,releases={x}", false, "shop-x", "SEGUE_DURABILITY", "async"},
+		{"", false, "shop", "SEGUE_DURABILITY", "sync"},
+		{"persistence.enabled=true,releases={x}", false, "shop-x", "SEGUE_DURABILITY", "sync"},
 		{"keepers.replicas=3", false, "shop-keeper", "SEGUE_DURABILITY", ""},
 		{"production=false", false, "shop", "SEGUE_DURABILITY", ""},
-		{"production=true,expect=0", false, "shop", "SEGUE_DURABILITY", ""},
+		{"expect=0", false, "shop", "SEGUE_DURABILITY", "sync"},
 		{"settings.durability=off", false, "shop", "SEGUE_DURABILITY", "off"},
 		{"env[0].name=SEGUE_DURABILITY,env[0].value=off", false, "shop", "SEGUE_DURABILITY", "off"},
 		{"production=true,settings.durability=async", true, "shop", "SEGUE_DURABILITY", "async"},
@@ -284,24 +302,38 @@ func TestEnvironment(t *testing.T) {
 func TestInvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"replica=3":                "replica",
-		"settings.durability=sync": "emptyDir",
+		"settings.volatile=true":   "settings.volatile is set by the chart",
 		"persistence.enabled=true": "persistence needs releases",
 		"ports[0].name=web,ports[0].containerPort=8080,ports[0].port=81": "port 8080 is used twice",
 		"ports[0].name=web,ports[0].containerPort=8000,ports[0].port=80": "port 80 of the Service is used twice",
-		"production=false,settings.durability=async":                     "set production=true",
-		"production=true,gateway.token=false":                            "set gateway.token=true",
-		"releases={1.0,1-0}":                                             "give one a revision",
-		"replicas=1":                                                     "at least 3 replicas",
-		"memory=1G":                                                      "memory",
-		"cpuLimit=1Gi":                                                   "cpuLimit",
-		"ephemeralStorage=2GB":                                           "ephemeralStorage",
-		"maxSurge=0":                                                     "maxSurge",
-		"maxSurge=0%":                                                    "maxSurge",
-		"keepers.replicas=2":                                             "keepers/replicas",
-		"settings.bind=0.0.0.0:1":                                        "settings.bind is set by the chart",
+		"releases={1.0,1-0}":      "give one a revision",
+		"replicas=1":              "at least 3 replicas",
+		"memory=1G":               "memory",
+		"cpuLimit=1Gi":            "cpuLimit",
+		"ephemeralStorage=2GB":    "ephemeralStorage",
+		"maxSurge=0":              "maxSurge",
+		"maxSurge=0%":             "maxSurge",
+		"keepers.replicas=2":      "keepers/replicas",
+		"settings.bind=0.0.0.0:1": "settings.bind is set by the chart",
 	} {
-		if _, err := check(chartDir, "shop", false, []string{values}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := check(chartDir, "shop", false, []string{accepted, values}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: the error is %v, want one with %q", values, err, want)
+		}
+	}
+}
+
+func TestInstallChoosesWhereTheStateStays(t *testing.T) {
+	for values, refused := range map[string]bool{
+		"": true, "keepers.replicas=3": true, "production=true,settings.durability=async": true,
+		accepted: false, "postgres.enabled=true": false, "persistence.enabled=true,releases={x}": false, "production=false": false,
+	} {
+		_, err := check(chartDir, "shop", false, []string{values})
+		if (err != nil) != refused || (refused && !strings.Contains(err.Error(), "accept that loss with "+accepted)) {
+			t.Errorf("with %q, the error is %v, want a refusal: %t", values, err, refused)
+		}
+
+		if _, err := check(chartDir, "shop", true, []string{values}); err != nil {
+			t.Errorf("with %q, an upgrade fails: %v", values, err)
 		}
 	}
 }

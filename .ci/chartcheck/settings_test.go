@@ -28,11 +28,11 @@ func TestNodeAcceptsTheEnvironment(t *testing.T) {
 	}
 
 	// The token is in a variable, because the Secret's file does not exist here.
-	const values = "production=true,settings.durability=async,gateway.token=false,env[0].name=SEGUE_GATEWAY_TOKEN,env[0].value=token-of-the-test"
+	const token = "env[0].name=SEGUE_GATEWAY_TOKEN,env[0].value=token-of-the-test"
 
-	for _, keepers := range []string{"0", "3"} {
-		for name, pod := range started(render(t, false, values, "keepers.replicas="+keepers)) {
-			t.Run(name+"/keepers="+keepers, func(t *testing.T) {
+	for _, values := range []string{token, token + ",keepers.replicas=3", "", "production=false,keepers.replicas=3"} {
+		for name, pod := range started(render(t, false, "gateway.token=false", values)) {
+			t.Run(name+"/"+values, func(t *testing.T) {
 				for _, e := range pod.Spec.Containers[0].Env {
 					if strings.HasPrefix(e.Name, "SEGUE_") && !strings.Contains(string(reference), "`"+e.Name+"`") {
 						t.Errorf("%s is not a setting", e.Name)

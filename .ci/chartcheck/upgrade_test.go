@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -45,21 +44,43 @@ func charts(t *testing.T) map[string]*chart.Chart {
 type installation struct {
 	values  map[string]any
 	objects []runtime.Object
+	notes   string
 }
 
 func (in installation) apply(c *chart.Chart, set string) installation {
 	values := must(strvals.Parse(set))
 	release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: in.objects == nil, IsUpgrade: in.objects != nil}
-	objects := must(decodeAll(must(engine.RenderWithClientProvider(c, must(util.ToRenderValues(c, values, release, nil)), cluster(in.objects)))))
+	files := must(engine.RenderWithClientProvider(c, must(util.ToRenderValues(c, values, release, nil)), cluster(in.objects)))
+	objects := must(decodeAll(files))
 
 	for _, o := range objects {
 		must(meta.Accessor(o)).SetNamespace(namespace)
 	}
 
-	return installation{values: must(util.CoalesceValues(c, values)), objects: objects}
+	return installation{values: must(util.CoalesceValues(c, values)), objects: objects, notes: files["segue/templates/NOTES.txt"]}
 }
 
-func install(c *chart.Chart, set string) installation { return installation{}.apply(c, set) }
+// install is "helm install". It accepts a state that ends with the pods, if the chart asks for that.
+func install(c *chart.Chart, set string) installation {
+	if _, asks := c.Values["ephemeralState"]; asks {
+		set = accepted + "," + set
+	}
+
+	return installation{}.apply(c, set)
+}
+
+// protection lists the variables with which the service's pods protect their state, or opt out.
+func (in installation) protection() string {
+	var list []string
+
+	for _, name := range []string{"VOLATILE", "PRODUCTION", "DURABILITY", "GATEWAY_NO_TOKEN"} {
+		if value := env(pods(in.objects)["shop"], "SEGUE_"+name); value != "" {
+			list = append(list, name+"="+value)
+		}
+	}
+
+	return strings.Join(list, " ")
+}
 
 // upgrade is "helm upgrade --reuse-values" to the current chart.
 func (in installation) upgrade(set string) installation {
@@ -115,16 +136,46 @@ func TestUpgradeKeepsProduction(t *testing.T) {
 	}
 }
 
-// Changing the value production in an upgrade keeps the durability. Pods without that setting would stay unready beside
-// the durable ones.
-func TestProductionDoesNotChangeDurability(t *testing.T) {
-	for installed, want := range map[bool]string{true: "async", false: ""} {
-		in := install(must(loader.Load(chartDir)), fmt.Sprint("production=", installed))
-		in = in.upgrade(fmt.Sprint("production=", !installed)).upgrade("")
+func TestUpgradeOfThePreviousRelease(t *testing.T) {
+	const (
+		volatile, synced = "VOLATILE=true", "PRODUCTION=true DURABILITY=sync"
+		advice, open     = "--set production=true", " GATEWAY_NO_TOKEN=true"
+	)
 
-		if got := env(pods(in.objects)["shop"], "SEGUE_DURABILITY"); got != want {
-			t.Errorf("installed with production=%t: SEGUE_DURABILITY is %q after that changed, want %q", installed, got, want)
+	previous := charts(t)["previous"]
+
+	for _, tt := range []struct{ installed, upgrade, want, note string }{
+		{"", "", "PRODUCTION=true DURABILITY=async", "is protected"},
+		{"", "settings.durability=sync", synced, "is protected"},
+		{"postgres.enabled=true", "", synced, "is protected"},
+		{"production=true,expect=0", "", "PRODUCTION=true", "set settings.durability"},
+		{"production=false", "", volatile, advice},
+		{"production=false", "production=auto", volatile, advice},
+		{"production=false", "production=true", synced, "is protected"},
+		{"expect=0", "", volatile, advice},
+		{"expect=0,postgres.enabled=true", "", volatile + " DURABILITY=sync", advice},
+		{"expect=0,args={--production}", "", synced, "is protected"},
+		{"gateway.token=false", "", volatile + open, advice},
+		{"gateway.token=false", "production=true", "DURABILITY=sync" + open, "is protected"},
+	} {
+		before := install(previous, tt.installed)
+		reused := before.upgrade(tt.upgrade)
+		repeated := before.apply(must(loader.Load(chartDir)), strings.Trim(tt.installed+","+tt.upgrade, ","))
+
+		for _, in := range []installation{reused, reused.upgrade(""), repeated} {
+			if got := in.protection(); got != tt.want || !strings.Contains(in.notes, tt.note) {
+				t.Errorf("got %q, want %+v; the notes are:\n%s", got, tt, in.notes)
+			}
 		}
+	}
+}
+
+// Pods without a durability would stay unready beside the durable ones.
+func TestOptOutKeepsTheDurability(t *testing.T) {
+	in := install(must(loader.Load(chartDir)), "").upgrade("production=false").upgrade("")
+
+	if got, want := in.protection(), "VOLATILE=true DURABILITY=sync"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -143,20 +194,20 @@ func TestForgottenStorageDoesNotFormAgain(t *testing.T) {
 	}
 }
 
-// "helm template" has no cluster, and renders an upgrade as an install.
-func TestTemplateNeedsExplicitProduction(t *testing.T) {
-	for set, want := range map[string]string{"": "", "postgres.enabled=true": "", "production=true": "true", "production=true,expect=0": "true"} {
-		c := must(loader.Load(chartDir))
-		release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: true}
-		files := must(engine.Render(c, must(util.ToRenderValues(c, must(strvals.Parse(set)), release, nil))))
+// "helm template" has no cluster, and renders an upgrade as an install unless it gets --is-upgrade.
+func TestTemplateRendersThePodsOfAnInstall(t *testing.T) {
+	for _, set := range []string{
+		accepted, accepted + ",expect=0", accepted + ",gateway.token=false", accepted + ",keepers.replicas=3",
+		"postgres.enabled=true", "persistence.enabled=true,releases={x}", "production=false",
+	} {
+		for _, upgrade := range []bool{false, true} {
+			c := must(loader.Load(chartDir))
+			release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: !upgrade, IsUpgrade: upgrade}
+			files := must(engine.Render(c, must(util.ToRenderValues(c, must(strvals.Parse(set)), release, nil))))
 
-		pod := pods(must(decodeAll(files)))["shop"]
-		if got := env(pod, "SEGUE_PRODUCTION"); got != want {
-			t.Errorf("with %q, SEGUE_PRODUCTION is %q, want %q", set, got, want)
-		}
-
-		if env(pod, "SEGUE_DURABILITY") == "async" {
-			t.Errorf("with %q, an existing installation would get a store", set)
+			if !reflect.DeepEqual(pods(must(decodeAll(files))), pods(installation{}.apply(c, set).objects)) {
+				t.Errorf("with %q and --is-upgrade=%t, the pods differ from those of an install", set, upgrade)
+			}
 		}
 	}
 }

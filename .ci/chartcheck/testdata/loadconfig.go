@@ -17,6 +17,11 @@ func main() {
 		log.Fatal(err)
 	}
 
+	cfg.App, cfg.Release = "shop", "1.0.0"
+	if err := cfg.Validate(); err != nil {
+		log.Fatal(err)
+	}
+
 	err = json.NewEncoder(os.Stdout).Encode(map[string]string{
 		"bind": cfg.Bind, "ops": cfg.Ops, "gateway": cfg.Gateway,
 		"drain-timeout": cmp.Or(cfg.DrainTimeout, node.DefaultDrainTimeout).String(),

@@ -8,12 +8,14 @@ image:
 imagePullSecrets: []
 args: []
 
-# Runs the service with --production, which mirrors its state and so doubles its memory. "auto" turns it
-# on when "helm install" forms a cluster whose gateway is off or has a token, and an upgrade keeps what
-# is installed. Tools that use "helm template" cannot see that, so there it stays off until you set true.
-# Such an install also gets the durability "async", so that the state survives a crash of all containers.
-# An upgrade neither adds nor removes it; settings.durability does.
+# Protects the state: each write is synced to disk and mirrored, and a backup precedes each rollout. Mirrors
+# double the memory of the state, so "auto" leaves an installation that has no protection yet as it is, until
+# you set true. false runs the nodes with --volatile. An upgrade keeps the durability; settings.durability changes it.
 production: auto
+
+# Accepts that the state ends with the last pod, as at a scale to zero or an uninstall. An install needs this,
+# postgres or persistence.
+ephemeralState: false
 
 replicas: 3
 # Leaves the number of replicas to an autoscaler, whose minimum must be 3. If it is turned on after
@@ -29,7 +31,7 @@ ports: []
 # Segue's JSON gateway, at service.port.
 gateway:
   enabled: true
-  # Requires the token in the Secret's key "gateway-token". Without it, any pod can call any handler.
+  # Requires the token in the Secret's key "gateway-token". With false, any pod can call any handler.
   token: true
 
 # Durability in PostgreSQL, with the level sync unless settings has another. The service opens the

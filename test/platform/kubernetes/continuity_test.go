@@ -53,6 +53,19 @@ func (i *installation) requireCluster(id string) {
 	}
 }
 
+// awaitMirrors waits until the shards have mirrors, or until none needs one.
+func (i *installation) awaitMirrors(want bool) {
+	i.t.Helper()
+	i.await(fmt.Sprint("the state is mirrored: ", want), func() error {
+		s, err := i.status()
+		if err == nil && (s.Shards.Unmirrored > 0 || (s.Shards.Mirrored > 0) != want) {
+			return fmt.Errorf("the shards are %+v", s.Shards)
+		}
+
+		return err
+	})
+}
+
 func (i *installation) awaitNoPods() {
 	i.t.Helper()
 	i.await("all pods are gone", func() error {

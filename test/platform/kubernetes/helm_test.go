@@ -37,12 +37,13 @@ func TestTemplateAndApply(t *testing.T) {
 	i := newInstallation(t)
 	apply := func(release string) {
 		i.run(slices.Concat([]string{"bash", "-o", "pipefail", "-c", `helm template "$@" | kubectl apply -f -`, "-", app, chart}, testValues,
-			[]string{"--namespace", i.namespace, "--set", "production=true,settings.durability=async,image.tag=" + release})...)
+			[]string{"--namespace", i.namespace, "--set", "ephemeralState=true,image.tag=" + release})...)
 	}
 
 	i.createSecret()
 	apply(first)
 	i.awaitDeploy(first)
+	i.awaitMirrors(true)
 
 	tr, id := i.write(), i.onlyCluster().ID
 

@@ -157,10 +157,10 @@ func (i *installation) helm(args ...string) {
 	i.run(append([]string{"helm"}, args...)...)
 }
 
-// helmInstall installs the chart with testValues and further flags. It does not wait.
+// helmInstall installs the chart with testValues and further flags, and accepts a state that ends with the pods. It does not wait.
 func (i *installation) helmInstall(flags ...string) {
 	i.t.Helper()
-	i.helm(slices.Concat([]string{"install", app, chart}, testValues, flags)...)
+	i.helm(slices.Concat([]string{"install", app, chart, "--set", "ephemeralState=true"}, testValues, flags)...)
 }
 
 // upgrade deploys a release, and keeps all other values. It does not wait, unless the flags say so.

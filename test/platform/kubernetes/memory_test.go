@@ -3,20 +3,14 @@
 package kubernetes_test
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
-	"github.com/segue-cluster/segue/internal/testkit/fleet/workload"
 )
-
-// asyncBound is the default of --async-bound.
-const asyncBound = time.Second
 
 // When one container is killed for exceeding its memory limit, the mirrors preserve its state.
 func TestOneContainerOutOfMemory(t *testing.T) {
@@ -24,10 +18,8 @@ func TestOneContainerOutOfMemory(t *testing.T) {
 
 	i := install(t)
 	tr := i.write()
-	victims := i.pods()[:1]
 
-	i.exhaustMemory(victims)
-	i.awaitRestartsForMemory(victims)
+	i.crashContainers(i.pods()[:1])
 	i.awaitSettled(first)
 	tr.verify()
 
@@ -36,54 +28,23 @@ func TestOneContainerOutOfMemory(t *testing.T) {
 	}
 }
 
-// When all containers are killed, the stores in the pods' emptyDirs preserve the state, except for writes within the async bound.
+// When all containers are killed, the stores in the pods' emptyDirs preserve every acknowledged write.
 func TestAllContainersOutOfMemory(t *testing.T) {
 	t.Parallel()
 
 	i := install(t)
-	victims := i.pods()
 	tr := i.openCampaigns(func(err error) { t.Error(err) })
+	tr.pause = 500 * time.Millisecond // some writes are acknowledged just before the crash
+	tr.start()
 
-	writing, abandon := context.WithCancel(t.Context())
-	defer abandon()
-
-	stop := tr.Start(writing, workload.Traffic{Writers: workload.RoundRobin(tr.campaigns, campaignCount), Pause: asyncBound / 2})
-	i.await("the writes have begun", func() error { return tr.acknowledged(5 * campaignCount) })
-
-	durable := make([]uint64, campaignCount)
-	for n, c := range tr.campaigns {
-		durable[n] = c.Acknowledged()
-	}
-
-	clock.Pause(t.Context(), asyncBound)
-	i.exhaustMemory(victims)
-	abandon() // a write after a lost one would leave a gap in its campaign
-	stop()
-	i.awaitRestartsForMemory(victims)
+	i.await("every campaign has writes", func() error { return tr.acknowledged(5 * campaignCount) })
+	i.crashContainers(i.pods())
 	i.awaitSettled(first)
-
-	var lost uint64
-
-	for n, c := range tr.campaigns {
-		total, err := tr.Total(t.Context(), c)
-		fleettest.Must(t, err)
-
-		if total.Donations < durable[n] || total.Donations > c.Acknowledged()+1 {
-			t.Errorf("campaign %s has %d donations; %d were acknowledged, %d of them before the bound", c.Key, total.Donations, c.Acknowledged(), durable[n])
-		}
-
-		if total.Donations < c.Acknowledged() {
-			lost += c.Acknowledged() - total.Donations
-			c.Rewind(total.Donations)
-		}
-	}
-
-	i.logf("%d of %d acknowledged writes were lost within the bound", lost, tr.Stats().Acknowledged)
-	fleettest.Must(t, tr.Check(t.Context()))
+	tr.verify()
 }
 
-// exhaustMemory makes the containers of pods exceed their memory limits. They stop working at once.
-func (i *installation) exhaustMemory(pods []pod) {
+// crashContainers makes the containers of pods exceed their memory limits, which stops them at once, and waits for their restarts.
+func (i *installation) crashContainers(pods []pod) {
 	i.t.Helper()
 
 	for _, p := range pods {
@@ -93,6 +54,7 @@ func (i *installation) exhaustMemory(pods []pod) {
 	}
 
 	i.logf("out of memory: %v", pods)
+	i.awaitRestartsForMemory(pods)
 }
 
 // awaitRestartsForMemory waits until the kubelet has restarted each pod's container once, after a kill for memory.

@@ -29,28 +29,35 @@ Every template includes it first.
 {{- $name -}}
 {{- end -}}
 
-{{/* "true" if the service runs with --production, otherwise empty. The formation ConfigMap remembers it. */}}
+{{/* The formation ConfigMap before an upgrade, as JSON. It is empty at an install, and without a cluster. */}}
+{{- define "segue.installed" -}}
+{{- $name := printf "%s-formation" (include "segue.name" .) -}}
+{{- if .Release.IsInstall }}{}{{ else }}{{ lookup "v1" "ConfigMap" .Release.Namespace $name | toJson }}{{ end -}}
+{{- end -}}
+
+{{/*
+"true" if the service protects its state, otherwise empty. With "auto" it does, unless an upgrade finds an installation
+without protection, whose pods may lack the memory for mirrors. The formation ConfigMap remembers it.
+*/}}
 {{- define "segue.production" -}}
+{{- $installed := include "segue.installed" . | fromJson -}}
+{{- $own := regexMatch `(?i)"(segue_|--?)production(=true)?"` (toJson (list .Values.env .Values.args .Values.releases)) -}}
 {{- if ne (toString .Values.production) "auto" -}}
 {{- if .Values.production }}true{{ end -}}
-{{- else if not .Release.IsInstall -}}
-{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/production" "" -}}
-{{- else if and (ne (toString .Values.expect) "0") (or .Values.gateway.token (not .Values.gateway.enabled)) -}}
-{{- /* Only a cluster returns a list. Without one, as in "helm template", an upgrade looks like an install. */ -}}
-{{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}true{{ end -}}
+{{- else if or (not $installed) (dig "metadata" "annotations" "segue/production" "" $installed) $own -}}
+true
 {{- end -}}
 {{- end -}}
 
 {{/*
-The durability of a service whose settings name none: "async" if it was installed with --production, otherwise empty.
-The formation ConfigMap remembers it, because pods that lost the setting would stay unready beside durable ones.
+The durability of a service whose settings name none: "sync" from the moment that it gets protection. The formation
+ConfigMap remembers it, because pods that lost the setting would stay unready beside durable ones. An installation
+that already had protection without a level gets none, and so has the default of its image.
 */}}
 {{- define "segue.durability" -}}
-{{- if not .Release.IsInstall -}}
-{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/durability" "" -}}
-{{- else if and (include "segue.production" .) (ne (toString .Values.expect) "0") (not .Values.postgres.enabled) -}}
-{{- if lookup "v1" "ConfigMap" .Release.Namespace "" }}async{{ end -}}
-{{- end -}}
+{{- $remembered := include "segue.installed" . | fromJson | dig "metadata" "annotations" (dict) -}}
+{{- $new := and (include "segue.production" .) (not (get $remembered "segue/production")) -}}
+{{- get $remembered "segue/durability" | default (ternary "sync" "" (not (empty $new))) -}}
 {{- end -}}
 
 {{/* The service's workloads as a JSON array. Each has name, labels, tag, settings and env. */}}
@@ -108,8 +115,8 @@ outlive an upgrade that omits their values by mistake. A number in expect gives 
 {{- define "segue.outlived" -}}
 {{- if or .Values.postgres.enabled .Values.persistence.enabled .Values.keepers.replicas -}}
 true
-{{- else if and (not .Release.IsInstall) (has (toString .Values.expect) (list "auto" "0")) -}}
-{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/outlived" "" -}}
+{{- else if has (toString .Values.expect) (list "auto" "0") -}}
+{{- include "segue.installed" . | fromJson | dig "metadata" "annotations" "segue/outlived" "" -}}
 {{- end -}}
 {{- end -}}
 
@@ -184,31 +191,27 @@ selector), image, resources (values with memory and cpu), workload (its name), s
 {{- /* A StatefulSet starts no replacement before its pod has stopped. */ -}}
 {{- if and $service (not $values.persistence.enabled) }}{{ $_ := set $settings "successor-wait" "2m" }}{{ end -}}
 {{- if and $service (not $values.persistence.enabled) }}{{ $_ := set $settings "ephemeral-data-dir" true }}{{ end -}}
-{{- if and $service (include "segue.production" .root) -}}
-{{- $_ := set $settings "production" true -}}
+{{- /* The node refuses gateway-no-token beside a token from another source. */ -}}
+{{- $open := and $gateway (not (regexMatch "(?i)gateway.token" (toJson (list $settings .settings .env $values.args)))) -}}
+{{- if $open }}{{ $_ := set $settings "gateway-no-token" true }}{{ end -}}
+{{- if not (include "segue.production" .root) -}}
+{{- $_ := set $settings "volatile" true -}}
+{{- else if $service -}}
+{{- /* An image of Segue 0.7.0 protects nothing by default, and refuses production with an open gateway. */ -}}
+{{- $_ := merge $settings (ternary (dict "mirrors" 1 "backup-keep" "5,7d") (dict "production" true) $open) -}}
 {{- /* Shards would wait forever for a checkpoint in a deleted emptyDir. Only settings turns on automatic rollouts. */ -}}
 {{- $_ := set $settings "checkpoint" $values.persistence.enabled -}}
 {{- $_ := set $settings "auto-rollout" false -}}
 {{- end -}}
 {{- range $key, $value := .settings -}}
 {{- $flag := $key | lower | replace "_" "-" -}}
-{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "form-again" "gateway" "machine" "production" "zone")) -}}
+{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "form-again" "gateway" "machine" "production" "volatile" "zone")) -}}
 {{- fail (printf "settings.%s is set by the chart; see name, expect, gateway, production and zone in values.yaml" $key) -}}
 {{- end -}}
 {{- $_ := set $settings $flag $value -}}
 {{- end -}}
-{{- if not (or $values.postgres.enabled $values.persistence.enabled) -}}
-{{- if eq (toString $settings.durability) "sync" -}}
-{{- fail "settings.durability would store state in an emptyDir, which is deleted with its pod; enable postgres or persistence" -}}
-{{- else if and (eq (toString $settings.durability) "async") (not $settings.production) -}}
-{{- fail "settings.durability would store state in an emptyDir, which is deleted with its pod; set production=true for mirrors, or enable postgres or persistence" -}}
-{{- end -}}
-{{- end -}}
 {{- if and $service (not (hasKey $settings "durability")) (not (contains "SEGUE_DURABILITY" (toJson .env))) -}}
 {{- with include "segue.durability" .root }}{{ $_ := set $settings "durability" . }}{{ end -}}
-{{- end -}}
-{{- if and $gateway $settings.production (not (regexMatch "(?i)gateway.token" (toJson (list $settings .env $values.args)))) -}}
-{{- fail "production refuses a gateway without a token; set gateway.token=true, gateway.enabled=false or production=false" -}}
 {{- end -}}
 {{- $revisions := and $service (not $values.persistence.enabled) -}}
 metadata:

@@ -1,5 +1,12 @@
 {{- include "segue.defaults" . -}}
 {{- $name := include "segue.name" . -}}
+{{- $kept := or .Values.persistence.enabled .Values.postgres.enabled -}}
+{{- if and .Release.IsInstall (include "segue.production" .) (not $kept) (not .Values.ephemeralState) -}}
+{{- fail (print
+  "a scale to zero or an uninstall would delete the state: set persistence.enabled=true or postgres.enabled=true, "
+  "or accept that loss with ephemeralState=true. If \"helm template\" renders a running service that has no mirrors yet, "
+  "leave memory for twice its state, or keep it unprotected with production=false") -}}
+{{- end -}}
 {{- $founder := (include "segue.workloads" . | fromJsonArray | first).name -}}
 {{- $nodes := dict "root" . "component" "service" "replicas" .Values.replicas -}}
 {{- if .Values.keepers.replicas -}}
@@ -18,7 +25,7 @@ metadata:
   {{- if include "segue.production" . }}
   {{- $_ := set $remembered "segue/production" "true" }}
   {{- else }}
-  # The service runs without --production, so its state has no mirrors by default; set production=true.
+  # The service runs with --volatile, so by default a crash loses state; set production=true.
   {{- end }}
   {{- with include "segue.durability" . }}
   {{- $_ := set $remembered "segue/durability" . }}
