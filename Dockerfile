@@ -7,7 +7,7 @@ COPY dist/image/root /
 COPY dist/image/segue /segue
 COPY dist/image/donation-${RELEASE} /donation
 USER 65532:65532
-ENV SEGUE_OPS=0.0.0.0:7951
+ENV SEGUE_OPS=0.0.0.0:7951 STATE_DIRECTORY=/data
 STOPSIGNAL SIGTERM
 # A new release passes only after its automatic rollout. An unhealthy task is destroyed with its
 # state, so the check tolerates a minute without an answer.

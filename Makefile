@@ -394,20 +394,16 @@ image: ## build the example's images, without downloads
 	  CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-$$r ./examples/donation/v$$r; \
 	  docker build --quiet --build-arg RELEASE=$$r -t segue-donation:$$r .; done
 
-cookie: ## generate the containers' secrets if they are missing; only a new installation gets a gateway token
+cookie: ## generate the containers' secrets if they are missing
 	install -d $(SEGUE_SECRETS)
-	[ -e $(SEGUE_SECRETS)/cookie ] || [ -e $(SEGUE_SECRETS)/gateway-token ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/gateway-token
-	[ -e $(SEGUE_SECRETS)/cookie ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/cookie
-	[ -e $(SEGUE_SECRETS)/admin-token ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/admin-token
+	for secret in cookie admin-token gateway-token; do \
+	  [ -e $(SEGUE_SECRETS)/$$secret ] || $(GO) run ./cmd/segue cookie gen $(SEGUE_SECRETS)/$$secret; done
 	if [ $$(id -u) = 0 ]; then chown $(SEGUE_USER) $(SEGUE_SECRETS)/cookie $(SEGUE_SECRETS)/*-token; fi
 
 compose: image cookie ## prepare "docker compose up": images, secrets and .env
 	touch "$(ENV_FILE)"
 	others=$$(sed -E '/^SEGUE_(SECRETS|USER)=/d' "$(ENV_FILE)"); \
 	printf '%s\n' $${others:+"$$others"} "SEGUE_SECRETS=$$SEGUE_SECRETS" "SEGUE_USER=$$SEGUE_USER" >"$(ENV_FILE)"
-	if [ -e $(SEGUE_SECRETS)/gateway-token ] && ! grep -q '^SEGUE_PRODUCTION=' "$(ENV_FILE)"; then \
-	  printf '%s\n' SEGUE_PRODUCTION=true SEGUE_GATEWAY_TOKEN_FILE=/run/segue/gateway-token >>"$(ENV_FILE)"; \
-	  grep -q '^SEGUE_DURABILITY=' "$(ENV_FILE)" || echo SEGUE_DURABILITY=async >>"$(ENV_FILE)"; fi
 
 up: compose ## start three nodes of release 1.0.0 in containers
 	$(COMPOSE) up -d

@@ -2,14 +2,11 @@
 # of release 1.0.1 beside them. Run "make compose" once, then "docker compose up".
 # Everything is published on the loopback interface only:
 #
-#   gateways   8081-8083 and, of release 1.0.1, 8091-8093
+#   gateways   8081-8083 and, of release 1.0.1, 8091-8093, with the token in dist/secrets/gateway-token
 #   routes     8181-8183 and 8191-8193, if the service gives node.Main any
-#   admin API  7981-7983 and 7991-7993, with the token in dist/secrets
+#   admin API  7981-7983 and 7991-7993, with the token in dist/secrets/admin-token
 #
-# For a new installation, "make compose" sets SEGUE_PRODUCTION and SEGUE_DURABILITY
-# in .env, and the gateways require the token in dist/secrets/gateway-token.
-#
-# SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER the user that owns
+# SEGUE_SECRETS is the directory of cookie and tokens, SEGUE_USER the user that owns
 # them, SEGUE_PUBLISH the address to publish on. Release 1.0.1 rolls itself out
 # unless SEGUE_AUTO_ROLLOUT is false, as in "make next". SEGUE_ROLLOUT_GATES
 # and SEGUE_ROLLOUT_RESOURCES choose its gates.
@@ -20,17 +17,17 @@ x-node: &node
   user: ${SEGUE_USER:-65532:65532}
   scale: 3
   environment: &settings
-    SEGUE_PRODUCTION: "${SEGUE_PRODUCTION:-}"
-    SEGUE_DURABILITY: "${SEGUE_DURABILITY:-}"
-    SEGUE_GATEWAY_TOKEN_FILE: "${SEGUE_GATEWAY_TOKEN_FILE:-}"
+    # These two give an image of Segue 0.7.0 the protection that later ones have by default.
+    SEGUE_PRODUCTION: "true"
+    SEGUE_DURABILITY: ${SEGUE_DURABILITY:-sync}
     SEGUE_BIND: 0.0.0.0:7946
     SEGUE_OPS: 0.0.0.0:7951
     SEGUE_GATEWAY: 0.0.0.0:8080
+    SEGUE_GATEWAY_TOKEN_FILE: /run/segue/gateway-token
     SEGUE_ADMIN: 0.0.0.0:7950
     SEGUE_ADMIN_TOKEN_FILE: /run/segue/admin-token
     SEGUE_COOKIE_FILE: /run/segue/cookie
     SEGUE_DATA_DIR: /data/node
-    SEGUE_CHECKPOINT: "true" # saves the state when all nodes stop, as at Ctrl-C
     SEGUE_JOIN: segue:7946
     SEGUE_LOG_FORMAT: json
   volumes:
@@ -66,8 +63,7 @@ services:
     profiles: [next]
     environment:
       <<: *settings
-      SEGUE_AUTO_ROLLOUT: ${SEGUE_AUTO_ROLLOUT:-true} # only the new release needs it
-      SEGUE_ROLLOUT_TRAFFIC: "true"
+      SEGUE_AUTO_ROLLOUT: ${SEGUE_AUTO_ROLLOUT:-true}
       SEGUE_CONFIG_REVISION: "${SEGUE_CONFIG_REVISION:-}"
       SEGUE_ROLLOUT_GATES: ${SEGUE_ROLLOUT_GATES:-answers,errors,latency}
       SEGUE_ROLLOUT_RESOURCES: ${SEGUE_ROLLOUT_RESOURCES:-true}

@@ -60,8 +60,6 @@ func newProject(ctx context.Context, t *testing.T) *project {
 	// As for a user, only this file carries settings from make to Compose.
 	settings := filepath.Join(dir, ".env")
 	p.run(ctx, t, "make", "compose", "SEGUE_SECRETS="+filepath.Join(dir, "secrets"), "ENV_FILE="+settings)
-	p.run(ctx, t, "grep", "-qx", "SEGUE_PRODUCTION=true", settings)
-	p.run(ctx, t, "grep", "-qx", "SEGUE_DURABILITY=async", settings)
 	fleettest.Must(t, os.WriteFile(filepath.Join(dir, "secrets", "gateway-token"), []byte(gatewayToken), 0o600))
 
 	for line := range strings.Lines(p.run(ctx, t, "make", "-s", "variables")) {

@@ -78,7 +78,7 @@ func newRoomsStack(e *engine) rooms.Interruptible {
 
 	e.t.Cleanup(func() {
 		s.logIfFailed()
-		_, _ = e.try("sh", "-c", "docker service rm "+service+"; docker ps -q | xargs -r docker kill")
+		s.remove()
 	})
 
 	return s
@@ -88,7 +88,7 @@ func (s *roomsStack) Deploy(r rooms.Release) {
 	s.former = s.tasks()
 	s.run(slices.Concat([]string{"env", "RELEASE=rooms"}, r.Env(), []string{
 		"docker", "stack", "deploy", "--resolve-image", "never",
-		"-c", "deploy/swarm/stack.yml", "-c", "deploy/swarm/production.yml", "-c", "test/platform/containers/rooms.yml", "donation",
+		"-c", "deploy/swarm/stack.yml", "-c", "test/platform/containers/rooms.yml", "donation",
 	})...)
 }
 

@@ -17,7 +17,11 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-const service = "donation_node"
+const (
+	service     = "donation_node"
+	stateVolume = "donation_state"
+	stackFile   = "deploy/swarm/stack.yml"
+)
 
 // A swarm runs deploy/swarm/stack.yml.
 type swarm struct {
@@ -28,19 +32,26 @@ type swarm struct {
 	traffic *traffic // nil until the cluster has formed
 }
 
-// The stack forms, survives a rejected release, takes a good one, rolls back and outlasts a partition.
 func testSwarm(e *engine) {
 	s := &swarm{engine: e}
 	s.start()
+	s.testDeploys()
+	s.remove()
+	s.testUpgrade()
+}
 
-	s.deploy("1.0.0")
+// The stack forms, survives a rejected release, takes a good one, rolls back, and outlasts a partition and a crash of all tasks.
+func (s *swarm) testDeploys() {
+	e := s.engine
+
+	s.deploy("1.0.0", stackFile)
 	first := s.settled("1.0.0", "")
 
 	traffic, check := e.write(s.gateways(first))
 	s.traffic = traffic
 
 	s.rejects.Store(true)
-	s.deploy("1.0.1", "test/platform/containers/swarm-rejected.yml")
+	s.deploy("1.0.1", stackFile, "test/platform/containers/swarm-rejected.yml")
 
 	if kept := s.settled("1.0.0", "rollback_completed"); !slices.Equal(kept, first) {
 		e.t.Errorf("the tasks after a rejected release are %v, want the former %v", kept, first)
@@ -51,7 +62,7 @@ func testSwarm(e *engine) {
 	}
 
 	s.rejects.Store(false)
-	s.deploy("1.0.1")
+	s.deploy("1.0.1", stackFile)
 	s.settled("1.0.1", "completed")
 
 	e.run("docker", "service", "rollback", "--detach", service)
@@ -63,11 +74,53 @@ func testSwarm(e *engine) {
 		e.t.Errorf("the tasks after a partition are %v, want the former %v", after, before)
 	}
 
+	s.crash(before)
+	s.settled("1.0.0", "rollback_completed")
 	check()
+	s.requireNoLoss()
+}
+
+// A stack of the previous release, without mirrors, a store or a token, gets protection by an ordinary deploy.
+func (s *swarm) testUpgrade() {
+	program := fleettest.Previous(s.t, "./examples/donation/v1.0.0")
+
+	s.run("install", program, "dist/image/donation-former")
+	s.run("docker", "build", "--quiet", "--build-arg", "RELEASE=former", "--tag", "segue-donation:1.0.0", ".")
+	s.deploy("1.0.0", filepath.Join(fleettest.PreviousSource(s.t), stackFile))
+
+	traffic, check := s.write(s.gateways(s.settled("1.0.0", "")))
+	s.traffic = traffic
+
+	s.deploy("1.0.1", stackFile)
+	s.crash(s.settled("1.0.1", "completed"))
+	s.settled("1.0.1", "completed")
+	check()
+	s.requireNoLoss()
+}
+
+// crash kills tasks at once. Swarm replaces them by new ones, with other names and addresses.
+func (s *swarm) crash(tasks []string) {
+	s.t.Helper()
+	s.run(append([]string{"docker", "kill"}, tasks...)...)
+}
+
+func (s *swarm) requireNoLoss() {
+	s.t.Helper()
 
 	if losses := s.status().Losses; losses != (admin.LossCounts{}) {
-		e.t.Errorf("the cluster reports the losses %+v", losses)
+		s.t.Errorf("the cluster reports the losses %+v", losses)
 	}
+}
+
+// remove removes the service, and the volume from which the next one would resume its state.
+func (s *swarm) remove() {
+	s.t.Helper()
+
+	s.traffic = nil
+	_, _ = s.try("docker", "service", "rm", service) // a failed test may have deployed none
+
+	s.until("the state is removed", "sh", "-c",
+		"docker ps --all --quiet --filter volume="+stateVolume+" | xargs -r docker rm --force; docker volume rm --force "+stateVolume)
 }
 
 func (s *swarm) start() {
@@ -104,11 +157,11 @@ func (s *swarm) logIfFailed() {
 	}
 }
 
-// deploy applies the stack files for a release, followed by any overriding files.
-func (s *swarm) deploy(release string, overrides ...string) {
+// deploy applies a stack file for a release, followed by any overriding files.
+func (s *swarm) deploy(release, stack string, overrides ...string) {
 	s.t.Helper()
 
-	files := append([]string{"deploy/swarm/stack.yml", "deploy/swarm/production.yml", "test/platform/containers/swarm.yml"}, overrides...)
+	files := append([]string{stack, "test/platform/containers/swarm.yml"}, overrides...)
 
 	s.run("env", "RELEASE="+release, "GATE="+s.gate,
 		"docker", "stack", "deploy", "--resolve-image", "never", "--compose-file", strings.Join(files, ","), "donation")

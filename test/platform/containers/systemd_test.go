@@ -22,12 +22,12 @@ install -D -t /usr/local/lib/donation /src/dist/image/donation-*
 install /src/dist/image/segue /usr/local/bin
 segue cookie gen /etc/donation/cookie && chown donation /etc/donation/cookie
 cp /src/deploy/systemd/donation@.service /etc/systemd/system
-install -D -m 644 -t /etc/systemd/system/donation@.service.d /src/deploy/systemd/production.conf /src/deploy/systemd/durability.conf
 install -o donation -m 600 /dev/null /etc/donation/gateway-token
 echo ` + gatewayToken + ` >/etc/donation/gateway-token`
 
 // startDonation shortens the rollout, and starts the first release.
 const startDonation = `
+mkdir /etc/systemd/system/donation@.service.d
 printf '[Service]\nEnvironment=SEGUE_ROLLOUT_STAGE_TIME=3s SEGUE_ROLLOUT_BAKE=3s SEGUE_ROLLOUT_GATES=answers,errors SEGUE_ROLLOUT_RESOURCES=false\n' \
 	>/etc/systemd/system/donation@.service.d/short.conf
 systemctl daemon-reload

@@ -6,39 +6,37 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// Compose uses the last line that sets a variable.
-func TestComposeKeepsAChosenDurability(t *testing.T) {
+// An installation without a gateway token gets one, and keeps its cookie and its durability.
+func TestComposeCompletesAnInstallation(t *testing.T) {
 	t.Parallel()
 
-	for before, want := range map[string][]string{
-		"":                        {"SEGUE_DURABILITY=async"},
-		"SEGUE_DURABILITY=sync\n": {"SEGUE_DURABILITY=sync"},
-		"SEGUE_PRODUCTION=true\n": nil,
-	} {
-		dir := t.TempDir()
-		settings := filepath.Join(dir, ".env")
-		fleettest.Must(t, os.WriteFile(settings, []byte(before), 0o600))
-		fleettest.Must(t, os.WriteFile(filepath.Join(dir, "gateway-token"), nil, 0o600))
+	const chosen = "SEGUE_DURABILITY=async\n"
 
-		cmd := exec.CommandContext(t.Context(), "make", "-o", "image", "-o", "cookie", "compose", "SEGUE_SECRETS="+dir, "ENV_FILE="+settings)
-		cmd.Dir = fleettest.Root(t)
+	dir := t.TempDir()
 
-		if output, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, output)
-		}
+	// The script stands in for "go run ./cmd/segue cookie gen FILE".
+	for name, content := range map[string]string{".env": chosen, "cookie": "kept", "admin-token": "kept", "go.sh": `printf new >"$5"`} {
+		fleettest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
 
-		after, err := os.ReadFile(settings)
-		fleettest.Must(t, err)
+	cmd := exec.CommandContext(t.Context(), "make", "-o", "image", "compose",
+		"GO=sh "+filepath.Join(dir, "go.sh"), "SEGUE_SECRETS="+dir, "ENV_FILE="+filepath.Join(dir, ".env"))
+	cmd.Dir = fleettest.Root(t)
 
-		if got := regexp.MustCompile(`SEGUE_DURABILITY=.*`).FindAllString(string(after), -1); !slices.Equal(got, want) {
-			t.Errorf("from %q, the settings get %q, want %q", before, got, want)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+
+	for name, want := range map[string]string{".env": chosen + "SEGUE_SECRETS=", "cookie": "kept", "admin-token": "kept", "gateway-token": "new"} {
+		got, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil || !strings.HasPrefix(string(got), want) {
+			t.Errorf("%s has %q (%v), want it to begin with %q", name, got, err, want)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func settings(t *testing.T, name string, environ []string) node.Config {
 
 	for _, kv := range environ { // a mistyped variable may look like one of another program
 		variable, _, _ := strings.Cut(kv, "=")
-		if !strings.Contains(read(t, settingsPage), "`"+variable+"`") {
+		if strings.HasPrefix(variable, "SEGUE_") && !strings.Contains(read(t, settingsPage), "`"+variable+"`") {
 			t.Errorf("%s sets %s, which is no setting", name, variable)
 		}
 	}
@@ -64,6 +64,8 @@ func TestSystemdUnit(t *testing.T) {
 	const name = "deploy/systemd/donation@.service"
 
 	environ := slices.Sorted(maps.Keys(matches(`(?m)^Environment=(.*)$`, read(t, name))))
+	environ = slices.DeleteFunc(environ, func(kv string) bool { return strings.Contains(kv, "_TOKEN_FILE=") }) // no such file is here
+
 	if cfg := settings(t, name, environ); cfg.Takeover == "" || cfg.CookieFile == "" {
 		t.Errorf("%s: the program has %+v", name, cfg)
 	} else if dir := path.Dir(cfg.CookieFile); !strings.Contains(read(t, name), "\nReadWritePaths="+dir+"\n") {
@@ -71,60 +73,37 @@ func TestSystemdUnit(t *testing.T) {
 	}
 }
 
-// The deployment files that add --production also add every setting that the flag requires.
-func TestProductionOverlays(t *testing.T) {
+// Each deployment file protects the state and the gateway by itself.
+func TestDeploymentFilesAreProtected(t *testing.T) {
 	token := path.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("gateway-token"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	variable := regexp.MustCompile(`(?m)^(?:Environment=| +)(SEGUE_\w+)(?:=|: )(\S+)`)
+	variable := regexp.MustCompile(`(?m)^(?:Environment=| +)(SEGUE_\w+|STATE_DIRECTORY)(?:=|: )(\S+)`)
+	withDefault := regexp.MustCompile(`\$\{\w+:-(.*)\}`)
 
-	for base, overlay := range map[string]string{
-		"deploy/swarm/stack.yml":           "deploy/swarm/production.yml",
-		"deploy/systemd/donation@.service": "deploy/systemd/production.conf",
-	} {
+	for _, name := range []string{"deploy/swarm/stack.yml", "deploy/systemd/donation@.service", "docker-compose.yml"} {
 		var environ []string
 
-		for _, m := range variable.FindAllStringSubmatch(read(t, base)+read(t, overlay), -1) {
-			if m[1] == "SEGUE_GATEWAY_TOKEN_FILE" {
+		for _, m := range variable.FindAllStringSubmatch(read(t, name), -1) {
+			if strings.HasSuffix(m[1], "_TOKEN_FILE") {
 				m[2] = token
 			}
 
-			environ = append(environ, m[1]+"="+m[2])
+			environ = append(environ, m[1]+"="+withDefault.ReplaceAllString(m[2], "$1"))
 		}
 
-		cfg := settings(t, overlay, environ)
+		cfg := settings(t, name, environ)
 		cfg.App, cfg.Release = "donation", "1.0.0"
 
-		if err := cfg.Validate(); err != nil || cfg.Mirrors != 1 {
-			t.Errorf("%s gives %d mirrors and the error %v, want one mirror", overlay, cfg.Mirrors, err)
+		if err := cfg.Validate(); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
-	}
-}
 
-// The guides give a new installation a store. An existing installation that updates its copies of the deployment files gets none.
-func TestNewInstallationsAreDurable(t *testing.T) {
-	const dropIn = "deploy/systemd/durability.conf"
-
-	environ := slices.Sorted(maps.Keys(matches(`(?m)^Environment=(.*)$`, read(t, "deploy/systemd/donation@.service")+read(t, dropIn))))
-	if cfg := settings(t, dropIn, environ); cfg.Durability != node.DurabilityAsync {
-		t.Errorf("%s gives the durability %q", dropIn, cfg.Durability)
-	}
-
-	for page, want := range map[string]string{
-		"README.md":                 " --production --durability async ",
-		"docs/guides/production.md": " --production --durability async ",
-		"docs/guides/deploy.md":     " " + dropIn + "\n",
-	} {
-		if !strings.Contains(read(t, page), want) {
-			t.Errorf("the commands of %s lack %q", page, want)
-		}
-	}
-
-	for _, name := range []string{"deploy/systemd/donation@.service", "deploy/systemd/production.conf", "docker-compose.yml"} {
-		if regexp.MustCompile(`(?m)^[^#\n]*SEGUE_DURABILITY.*sync`).MatchString(read(t, name)) {
-			t.Errorf("%s adds a store to existing installations", name)
+		synced := cfg.Durability == "" || cfg.Durability == node.DurabilitySync
+		if !synced || cfg.Volatile || cfg.Mirrors == node.NoMirrors || cfg.NoAutoRollout || cfg.Backups.Off || cfg.GatewayToken == "" {
+			t.Errorf("%s turns off a protection: %q", name, environ)
 		}
 	}
 }
