@@ -136,6 +136,7 @@ func TestUnsafeSettingsAreRefused(t *testing.T) {
 		{"--production", []func(*Config){func(c *Config) { c.DataDir = "data" }}, ""},
 		{"--production", []func(*Config){shared}, ""},
 		{"--production --durability off", []func(*Config){shared}, "explicit data-dir"},
+		{"--production --data-dir data", []func(*Config){func(c *Config) { c.Volatile = true }}, "both set"},
 		{"--volatile --durability sync", nil, "needs a data-dir"},
 		{"", []func(*Config){func(c *Config) { c.Mirrors = 2 }}, "must be 0 or 1"},
 		{"--gateway :8080", nil, "set gateway-token-file"},

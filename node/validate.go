@@ -120,6 +120,11 @@ func (c Config) settingsErrors() []error {
 		errs = append(errs, errMirrors(c.Mirrors))
 	}
 
+	if c.production && c.Volatile && c.rehearsalOnly == "" { // one may come from the image, and the other from its deployment
+		errs = append(errs, errors.New("production and volatile are both set: remove volatile to keep the state protected, "+
+			"or replace production with rollout-traffic"))
+	}
+
 	if c.Checkpoint && c.lacksDataDir() {
 		errs = append(errs, errors.New("checkpoint requires data-dir, where checkpoints are written"))
 	}
