@@ -59,7 +59,10 @@ func runPage(t *testing.T, page string) {
 	dir, bin := t.TempDir(), t.TempDir()
 	shell := fleettest.New(t).Start("tutorial", fleet.Command{
 		Args: []string{"bash", "-euo", "pipefail", "-c", script}, Dir: dir,
-		Env: []string{"CHECKOUT=" + fleettest.Root(t), "GOBIN=" + bin, "PATH=" + bin + ":" + os.Getenv("PATH"), "GOWORK=off"},
+		Env: []string{
+			"CHECKOUT=" + fleettest.Root(t), "GOBIN=" + bin, "PATH=" + bin + ":" + os.Getenv("PATH"), "GOWORK=off",
+			"XDG_STATE_HOME=" + t.TempDir(),
+		},
 	})
 
 	if err := shell.Wait(fleettest.Context(t, 8*time.Minute), 0); err != nil {
