@@ -229,7 +229,7 @@ func (n *Node) operateConfig() *operate.Config {
 		Machine:        n.cfg.Machine,
 		Terms:          n.cfg.terms(),
 		SuccessorWait:  n.cfg.SuccessorWait,
-		Deletion:       n.deletion(),
+		Ephemeral:      n.cfg.EphemeralDataDir,
 		Checkpoint:     n.cfg.checkpoints(),
 		CheckpointDir:  n.cfg.checkpointDir(),
 		Backups:        n.cfg.backupPolicy(),

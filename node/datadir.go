@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/node/internal/datadir"
 )
 
@@ -132,16 +131,4 @@ func (n *Node) releaseDataDir(left bool) {
 	if err := errors.Join(err, n.dir.Close()); err != nil {
 		n.log.Warn("failed to release the data directory", "err", err)
 	}
-}
-
-// deletion returns whether the data directory is deleted with the node. A default one is if it lies in a container's own file system.
-func (n *Node) deletion() notes.Deletion {
-	switch {
-	case n.cfg.EphemeralDataDir:
-		return notes.Certain
-	case n.dir != nil:
-		return notes.Possible
-	}
-
-	return ""
 }

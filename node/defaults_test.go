@@ -3,12 +3,15 @@ package node_test
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
@@ -245,5 +248,68 @@ func TestNodeWithoutAWritableDirectoryIsRefused(t *testing.T) {
 
 	if err := n.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+// startAtHome runs three simulated nodes on their default directories, and returns them by their full names.
+func (c *nodes) startAtHome(t *testing.T, flags ...string) map[string]*testcluster.Node {
+	t.Helper()
+
+	running := map[string]*testcluster.Node{}
+	flags = append(flags, "--expect", "3", "--join", c.Addr("a")+","+c.Addr("b")+","+c.Addr("c"))
+
+	for _, name := range []string{"a", "b", "c"} {
+		cfg, ip := home{t, t.TempDir(), c.CookieFile()}.config(flags...), c.Host(name).IP()
+		cfg.Name, cfg.Machine = name, name
+		cfg.Bind, cfg.Data = c.Addr(name), ip+":7947"
+		cfg.Admin, cfg.Ops = ip+":7950", ip+":7951"
+		cfg.AdminToken, cfg.Clock = "token", func() int64 { return time.Now().UnixNano() }
+
+		n, err := testcluster.StartNode(t.Context(), cfg, testcluster.NodeOptions{Host: c.Host(name), Output: t.Output()})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		t.Cleanup(func() { n.Wait() })
+
+		running[n.Name().String()] = n
+	}
+
+	c.WaitReady(slices.Collect(maps.Values(running))...)
+
+	return running
+}
+
+// An owner drops its mirror, acknowledges more writes, and crashes. Only an ephemeral directory is given up for the older copy.
+func TestOlderCopyDoesNotReplaceADefaultDirectory(t *testing.T) {
+	t.Parallel()
+
+	for _, ephemeral := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFaultyNodes(t)
+			running := c.startAtHome(t, fmt.Sprint("--ephemeral-data-dir=", ephemeral))
+			c.Advance(10 * time.Second)
+
+			shards, err := running["shop_1.0.0@a"].Admin().Owners(c.ctx, admin.OwnerFilter{})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			shard := shards[segue.Address{Kind: "counter", Key: "a"}.Shard(uint32(len(shards)))]
+			owner, mirror := running[shard.Owner], running[shard.Mirror]
+
+			wantAdd(t, owner, "counter/a", 1, 1)
+			c.Partition(mirror)
+			wantAdd(t, owner, "counter/a", 1, 2)
+			wantAdd(t, owner, "counter/a", 1, 3)
+			owner.Crash()
+			owner.Terminate()
+			c.Heal()
+			c.Advance(2 * time.Minute)
+
+			if got, err := node.Ask[sum](c.ctx, mirror.Node, "counter/a", "get", nil); (err == nil) != ephemeral {
+				t.Errorf("with ephemeral %t, the counter is %d, %v", ephemeral, got.N, err)
+			}
+		})
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 func (w *world) declareEphemeral(nodes ...segue.NodeID) {
 	for _, node := range nodes {
-		cmds, _ := notes.Ephemeral.Of(w.inc(node)).Read(w.table).Commands(notes.Certain)
+		cmds, _ := notes.Ephemeral.Of(w.inc(node)).Read(w.table).Commands(notes.Marker{})
 		w.table.Apply(w.table.Index+1, cmds[0])
 	}
 }

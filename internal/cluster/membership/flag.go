@@ -92,7 +92,7 @@ func flag(v *View, list []Member) {
 // awaitAdvice is like [ownership.AwaitAdvice], and warns of a data directory that may be gone.
 func awaitAdvice(t *ownership.Table, m *Member) string {
 	advice := ownership.AwaitAdvice(m.Node)
-	if notes.Ephemeral.Of(t.Members[m.Node].Inc).Read(t).Value == notes.Certain {
+	if notes.Ephemeral.Of(t.Members[m.Node].Inc).Read(t).Found {
 		advice += "; that directory is ephemeral and cannot return if its pod was deleted, so only shards without another copy keep waiting"
 	}
 

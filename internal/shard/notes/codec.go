@@ -64,10 +64,10 @@ func markerCodec(text string) codec[Marker] {
 	}
 }
 
-func textCodec[T ~string]() codec[T] {
-	return codec[T]{
-		encode: func(value T) (string, error) { return string(value), nil },
-		decode: func(_ int, text string) (T, bool) { return T(text), true },
+func buildCodec() codec[BuildID] {
+	return codec[BuildID]{
+		encode: func(b BuildID) (string, error) { return string(b), nil },
+		decode: func(_ int, text string) (BuildID, bool) { return BuildID(text), true },
 	}
 }
 

@@ -140,7 +140,7 @@ func samples() []sample {
 		sampleOf("unserved", "unserved/{inc}", notes.Unserved.Of(15), notes.Marker{}),
 		sampleOf("overdue", "overdue/{inc}", notes.Overdue.Of(15), true),
 		sampleOf("backups", "backups", notes.Backups, notes.BackupOutcome{Rollout: 3, To: "1.1.0", At: 1700000000000, Failure: "no room"}),
-		sampleOf("ephemeral", "ephemeral/{inc}", notes.Ephemeral.Of(15), notes.Certain),
+		sampleOf("ephemeral", "ephemeral/{inc}", notes.Ephemeral.Of(15), notes.Marker{}),
 		sampleOf("failover", "failover/{inc}", notes.Failover.Of(15), notes.FailoverTimes{Setting: 2 * time.Second, Wait: 5 * time.Second}),
 		operatorSample(),
 	}

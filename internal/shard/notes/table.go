@@ -82,7 +82,7 @@ var (
 
 	// Build holds the name and the schema digest of the release that is in service.
 	Build = single(declare(
-		Spec{Key: "build", Owner: "coldstart", Versioning: EveryChange, Eviction: Never}, textCodec[BuildID]()))
+		Spec{Key: "build", Owner: "coldstart", Versioning: EveryChange, Eviction: Never}, buildCodec()))
 
 	// StoreAdopter holds the incarnation that marked the shared store as this cluster's, by writing a key to it.
 	// Other nodes look for that key to verify that they use the same store.
@@ -138,9 +138,9 @@ var (
 	Overdue = PerIncarnation[bool]{declare(
 		Spec{Key: "overdue/{inc}", Owner: "shutdown", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
-	// Ephemeral is set if the data directory of an incarnation may be deleted with its pod or container.
-	Ephemeral = PerIncarnation[Deletion]{declare(
-		Spec{Key: "ephemeral/{inc}", Owner: "shutdown", Versioning: EveryWrite, Eviction: WithIncarnations}, textCodec[Deletion]())}
+	// Ephemeral is set if the data directory of an incarnation is deleted with its pod or container.
+	Ephemeral = PerIncarnation[Marker]{declare(
+		Spec{Key: "ephemeral/{inc}", Owner: "shutdown", Versioning: EveryWrite, Eviction: WithIncarnations}, markerCodec("ephemeral"))}
 
 	// Failover holds the failover time of an incarnation that does not use the default.
 	Failover = PerIncarnation[FailoverTimes]{declare(

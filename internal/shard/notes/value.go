@@ -41,15 +41,6 @@ type AnswersResult struct {
 // A Marker is the value of a note whose presence is the whole fact.
 type Marker struct{}
 
-// A Deletion says whether a data directory is deleted with its pod or container. It is "" for one that stays.
-type Deletion string
-
-// The values of [Ephemeral].
-const (
-	Certain  Deletion = "ephemeral" // an operator has declared it
-	Possible Deletion = "unknown"   // the node has chosen the directory, and cannot tell
-)
-
 // A WebhookCursor records which incarnation posts the cluster's alerts to the webhook URL, and how far it has got.
 type WebhookCursor struct {
 	Node segue.NodeID      `json:"node"`

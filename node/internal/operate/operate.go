@@ -8,7 +8,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
@@ -37,7 +36,7 @@ type Config struct {
 	Zone, Machine string
 	Terms         remedy.Terms
 	SuccessorWait time.Duration
-	Deletion      notes.Deletion // whether the data directory is deleted with the node
+	Ephemeral     bool // the data directory is deleted with the node
 	// Checkpoint is set if a stop of all nodes keeps their state. CheckpointDir is "" if no kind needs a checkpoint for that.
 	Checkpoint    bool
 	CheckpointDir string
@@ -262,7 +261,7 @@ func newDataPlane(cfg *Config, b Below) (*dataplane.Plane, *shutdown.Drainer) {
 		DrainTimeout:   c.DrainTimeout,
 		SuccessorWait:  cfg.SuccessorWait,
 		DataDir:        c.DataDir,
-		Deletion:       cfg.Deletion,
+		Ephemeral:      cfg.Ephemeral,
 		KeepState:      cfg.Checkpoint,
 		NotifyStopping: cfg.NotifyStopping,
 	}

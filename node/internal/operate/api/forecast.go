@@ -39,7 +39,7 @@ func (b *Backend) Forecast(ctx context.Context) admin.LossForecast {
 				Voter:        m.Raft == admin.RaftVoter || m.Raft == admin.RaftLeader,
 				Down:         !t.Serves(m.ID, m.Incarnation) || m.Status == admin.StatusFailed,
 				TakesMirrors: slices.Contains(hosts, m.ID),
-				Ephemeral:    notes.Ephemeral.Of(m.Incarnation).Read(t).Value == notes.Certain,
+				Ephemeral:    notes.Ephemeral.Of(m.Incarnation).Read(t).Found,
 			}
 			c.Nodes = append(c.Nodes, nodes[m.ID])
 		}

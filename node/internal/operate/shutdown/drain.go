@@ -17,7 +17,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
 	"github.com/segue-cluster/segue/internal/shard/disposal"
-	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/phrase"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
@@ -41,7 +40,7 @@ type Drainer struct {
 	DrainTimeout   time.Duration
 	SuccessorWait  time.Duration
 	DataDir        string
-	Deletion       notes.Deletion        // whether DataDir is deleted with the node
+	Ephemeral      bool                  // DataDir is deleted with the node
 	KeepState      bool                  // write a checkpoint when the whole cluster stops
 	NotifyStopping func(context.Context) // called when the drain begins
 	Busy           func() bool           // reports whether the application's server has open requests; nil without one

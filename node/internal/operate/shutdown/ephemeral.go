@@ -16,15 +16,15 @@ const (
 )
 
 // hasLastingDisk reports whether the node has a data directory that outlives a stop.
-func (dr *Drainer) hasLastingDisk() bool { return dr.DataDir != "" && dr.Deletion != notes.Certain }
+func (dr *Drainer) hasLastingDisk() bool { return dr.DataDir != "" && !dr.Ephemeral }
 
 // Declare keeps the note [notes.Ephemeral] in the table, if it applies to this node, until ctx is done.
 func (dr *Drainer) Declare(ctx context.Context) {
-	if dr.Deletion == "" || dr.DataDir == "" {
+	if !dr.Ephemeral || dr.DataDir == "" {
 		return
 	}
 
-	var note notes.Note[notes.Deletion]
+	var note notes.Note[notes.Marker]
 
 	missing := func(t *ownership.Table) bool {
 		inc := dr.Cluster.Inc()
@@ -36,7 +36,7 @@ func (dr *Drainer) Declare(ctx context.Context) {
 	for wait := time.Duration(0); clock.Pause(ctx, wait) && dr.Lifecycle.Wait(ctx) == nil && dr.Cluster.Until(ctx, missing) == nil; {
 		wait = declareRenew
 
-		if _, err := note.Update(ctx, dr.Cluster, dr.Deletion); err != nil {
+		if _, err := note.Update(ctx, dr.Cluster, notes.Marker{}); err != nil {
 			dr.Log.DebugContext(ctx, "failed to declare the data directory as ephemeral", "err", err)
 
 			wait = declareRetry
