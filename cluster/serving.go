@@ -55,8 +55,13 @@ func (c *Cluster) StalledPeers() []segue.NodeName {
 
 // MirrorCounts counts the shards that need a mirror, by whether another node has every acknowledged write. That
 // node may be a standby that the table does not list as the mirror yet. The result is for reporting only.
+// A sole host needs no mirror.
 func (c *Cluster) MirrorCounts() (mirrored, unmirrored int) {
 	c.machine.View(func(t *ownership.Table) {
+		if t.HasSoleHost() {
+			return
+		}
+
 		for i := range t.Shards {
 			switch s := &t.Shards[i]; {
 			case s.AssignedMirror.IsZero():

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,16 +65,23 @@ func TestDefaultsSurviveACrashOfAllNodes(t *testing.T) {
 
 			c.WaitReady(c.Nodes()...)
 			c.wantAdded(2)
-
-			c.Eventually(func() error {
-				if s, err := c.Node(0).Admin().Status(c.ctx); err != nil || s.Health != admin.Healthy {
-					return fmt.Errorf("%d nodes are %s: %q: %w", len(names), s.Health, s.Reasons, err)
-				}
-
-				return nil
-			})
+			c.awaitPlainHealth()
 		})
 	}
+}
+
+// awaitPlainHealth waits until neither the status nor the metrics of the first node report a fault.
+func (c *nodes) awaitPlainHealth() {
+	c.tb.Helper()
+
+	c.Eventually(func() error {
+		if s, err := c.Node(0).Admin().Status(c.ctx); err != nil || s.Health != admin.Healthy {
+			return fmt.Errorf("the cluster is %s: %q: %w", s.Health, s.Reasons, err)
+		}
+
+		return nil
+	})
+	c.awaitPage(c.Node(0), "/metrics", http.StatusOK, "\nsegue_shards_unmirrored 0\n")
 }
 
 func TestDefaultsSurviveTheLossOfTheFounder(t *testing.T) {
@@ -151,6 +159,7 @@ func TestOperatorTakesOverAnAutomaticRollout(t *testing.T) {
 			c.WaitReady(next)
 			c.MustStop(c.Node(0))
 			c.wantAdded(2)
+			c.awaitPlainHealth()
 		})
 	}
 }
@@ -295,7 +304,7 @@ func TestOlderCopyDoesNotReplaceADefaultDirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			shard := shards[segue.Address{Kind: "counter", Key: "a"}.Shard(uint32(len(shards)))]
+			shard := shards[segue.ShardOf(segue.Address{Kind: "counter", Key: "a"}, uint32(len(shards)))]
 			owner, mirror := running[shard.Owner], running[shard.Mirror]
 
 			wantAdd(t, owner, "counter/a", 1, 1)

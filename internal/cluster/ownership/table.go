@@ -285,3 +285,16 @@ func (t *Table) Clone() *Table {
 
 	return &c
 }
+
+// HasSoleHost reports whether at most one member hosts processes, so that no shard can have a mirror. Fenced members count too.
+func (t *Table) HasSoleHost() bool {
+	hosts := 0
+
+	for _, m := range t.Members {
+		if m.Hosting {
+			hosts++
+		}
+	}
+
+	return hosts <= 1
+}

@@ -68,9 +68,8 @@ func (w *world) healthy() error {
 		count := len(slices.DeleteFunc(causes(&s), func(r string) bool {
 			return strings.Contains(r, "1 timer or activation is overdue: the activation hook of plain/"+deadlyKey)
 		}))
-		alone := len(w.machines) == 1 && s.Shards.Unmirrored > 0 && count == 1
 
-		return unless(count == 0 || alone, "the cluster is %s: %q", s.Health, s.Reasons)
+		return unless(count == 0, "the cluster is %s: %q", s.Health, s.Reasons)
 	})
 }
 

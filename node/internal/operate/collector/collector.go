@@ -101,6 +101,10 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	c.Cluster.Table(func(t *ownership.Table) {
 		index, lossy = t.Index, len(t.Unaccepted())
 
+		if t.HasSoleHost() {
+			should = nil
+		}
+
 		for _, shard := range should {
 			if t.Shards[shard].Mirror.Session == 0 {
 				alone++
