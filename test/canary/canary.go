@@ -67,6 +67,8 @@ func New(t T) *Cluster {
 	c.fleet, err = fleet.New(c.Dir)
 	c.must(err)
 
+	c.fleet.Volatile = true
+
 	t.Cleanup(func() {
 		c.fleet.Close()
 
@@ -99,7 +101,7 @@ func (c *Cluster) command(env []string, argv ...string) fleet.Command {
 // Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() { p.process.Kill() }
 
-// Start runs a node and waits until it has joined and the shards are placed. The first node forms
+// Start runs a volatile node and waits until it has joined and the shards are placed. The first node forms
 // the cluster and generates the traffic. Settings are environment variables, such as
 // FAIL_PERCENT=5 or SEGUE_ZONE=a.
 func (c *Cluster) Start(release string, settings ...string) *Node {

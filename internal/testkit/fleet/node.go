@@ -25,6 +25,9 @@ type Fleet struct {
 	Cookie string // the cookie's file
 	Token  string // for the admin clients of new nodes
 
+	// Volatile turns off the protective defaults of each node that is started without --production.
+	Volatile bool
+
 	// Latency, if set before the first node starts, delays all traffic between nodes. Clients are not delayed.
 	Latency *latency.Network
 }
@@ -77,6 +80,10 @@ func (n *Node) Start(c Command) (err error) {
 		}
 
 		c = n.behindProxies(c, bind[0], bind[1])
+	}
+
+	if n.fleet.Volatile && !slices.Contains(c.Args, "--production") {
+		c.Env = append([]string{"SEGUE_VOLATILE=true"}, c.Env...) // Kept for 0.7.0: it refuses the flag, but only warns about the variable.
 	}
 
 	c.Args = slices.Concat(c.Args, []string{

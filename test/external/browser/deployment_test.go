@@ -53,7 +53,7 @@ func (d *deployment) start(t *testing.T, release string) (started []*fleet.Proce
 	for i, addr := range d.web {
 		name := release + "-" + strconv.Itoa(i)
 		args := []string{
-			filepath.Join(d.programs, "v"+release), "--cookie-file", d.fleet.Cookie, "--name", name, "--gateway", d.gateways[i],
+			filepath.Join(d.programs, "v"+release), "--cookie-file", d.fleet.Cookie, "--name", name, "--gateway", d.gateways[i], "--volatile",
 			"--bind", d.gossip[i], "--data", "127.0.0.1:0", "--admin", d.admins[i], "--takeover", filepath.Join(d.fleet.Dir, strconv.Itoa(i)),
 		}
 

@@ -33,6 +33,7 @@ func startGateway(t *testing.T, origin string) *url.URL {
 	cookie := identity.GenerateCookie()
 	n, err := node.New(node.Config{
 		App: "tally", Release: "1.1.0", Bind: "127.0.0.1:0", Gateway: "127.0.0.1:0", GatewayOrigins: []string{origin}, Cookie: cookie, Shards: 1,
+		Volatile: true,
 		Kinds: []node.Kind{node.NewKind(schema.MustDefine[tally]("tally", 1),
 			node.On("add", func(_ *node.Turn, s *tally, _ struct{}) (tally, error) { s.N++; return *s, nil }),
 			node.Query("total", func(_ *node.Turn, s *tally, _ struct{}) (tallyReply, error) { return tallyReply{s.N}, nil },

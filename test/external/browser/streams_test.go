@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 
 // runTicker runs a node of the release in the first argument. Release 0.0.0 is a keeper.
 func runTicker() error {
-	cfg, err := node.LoadConfig(os.Args[2:], nil, os.Stderr)
+	cfg, err := node.LoadConfig(os.Args[2:], os.Environ(), os.Stderr)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 // profile returns the settings that the other fields are added to.
 func (s nodeSpec) profile() (node.Config, error) {
 	if !s.Production {
-		return node.Config{}, nil
+		return node.Config{Volatile: true}, nil
 	}
 
 	return node.LoadConfig([]string{"--production", "--durability=async", "--data-dir=" + s.Dir, "--cookie-file=" + s.Cookie}, nil, os.Stderr)

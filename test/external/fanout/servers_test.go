@@ -93,7 +93,7 @@ func control(publish func(ctx context.Context, key string, e event) error) *http
 }
 
 func serveSegue(addr, release string, flags []string) error {
-	cfg, err := node.LoadConfig(flags, nil, os.Stderr)
+	cfg, err := node.LoadConfig(flags, os.Environ(), os.Stderr)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ type (
 func TestMain(m *testing.M) { fleettest.Main(m, serve) }
 
 func serve() error {
-	cfg, err := node.LoadConfig(os.Args[1:], nil, os.Stderr)
+	cfg, err := node.LoadConfig(os.Args[1:], os.Environ(), os.Stderr)
 	if err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (p *process) launch() {
 
 	defer log.Close()
 
-	self := fleettest.Self(append(p.env, "TMPDIR="+p.dir), p.args...)
+	self := fleettest.Self(append(p.env, "TMPDIR="+p.dir, "SEGUE_VOLATILE=true"), p.args...)
 	self.Args[0], err = os.Executable()
 	must(p.t, err)
 

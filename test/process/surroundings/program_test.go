@@ -58,7 +58,7 @@ func program() error {
 	if os.Getenv("EMBEDDED") != "" {
 		cfg = node.Config{
 			CookieFile: cfg.CookieFile, Bind: cfg.Bind, Data: cfg.Data, Ops: cfg.Ops, Gateway: cfg.Gateway, Join: cfg.Join,
-			Logger: slog.New(slog.NewJSONHandler(os.Stderr, nil)),
+			Volatile: true, Logger: slog.New(slog.NewJSONHandler(os.Stderr, nil)),
 		}
 		signals = func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return signal.NotifyContext(ctx, syscall.SIGTERM)

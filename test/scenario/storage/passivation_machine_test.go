@@ -50,7 +50,7 @@ func TestMain(m *testing.M) { fleettest.Main(m, serve) }
 func serve() error {
 	release := os.Getenv(releaseVariable)
 
-	cfg, err := node.LoadConfig(os.Args[1:], nil, os.Stderr)
+	cfg, err := node.LoadConfig(os.Args[1:], os.Environ(), os.Stderr)
 	if err != nil {
 		return err
 	}

@@ -28,13 +28,14 @@ type Fleet struct {
 
 // New returns a fleet in a temporary directory. If the test fails, the end of each log is printed,
 // and the logs are copied to the directory that the variable E2E_LOGS names, if any.
+// The fleet is [fleet.Fleet.Volatile], so that a test names the protection that it tests.
 func New(tb testing.TB) *Fleet {
 	tb.Helper()
 
 	f, err := fleet.New(tb.TempDir())
 	Must(tb, err)
 
-	f.LogDir = tb.TempDir()
+	f.LogDir, f.Volatile = tb.TempDir(), true
 
 	tb.Cleanup(func() {
 		f.Close()
