@@ -126,7 +126,7 @@ func compare(b *testing.B, name string, l load, current, released string) {
 func BenchmarkCallRates(b *testing.B) {
 	ours, theirs := filepath.Join(fleettest.Build(b, "./"+service), "service"), fleettest.Previous(b, service)
 
-	for size, flags := range map[int][]string{1: nil, 3: {"--production"}} {
+	for size, flags := range map[int][]string{1: nil, 3: {"--production", "--durability=off"}} {
 		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
 			current, released := form(b, ours, size, flags...), form(b, theirs, size, flags...)
 

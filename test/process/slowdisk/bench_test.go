@@ -48,7 +48,7 @@ func serve() error {
 	return nil
 }
 
-// A site is three production nodes on one disk.
+// A site is three production nodes on one disk, whose state is mirrored but not durable.
 type site struct {
 	b      *testing.B
 	disk   slowsync.Disk
@@ -69,7 +69,7 @@ func newSite(b *testing.B) *site {
 
 	for i, n := range s.nodes {
 		env := []string{s.disk.Env(), "SEGUE_GATEWAY_TOKEN=" + token}
-		fleettest.Must(b, n.Start(fleettest.Self(env, "--production", "--expect=3", "--join="+s.nodes[(i+1)%3].Addrs.Gossip)))
+		fleettest.Must(b, n.Start(fleettest.Self(env, "--production", "--durability=off", "--expect=3", "--join="+s.nodes[(i+1)%3].Addrs.Gossip)))
 	}
 
 	for i := 0; len(s.keys) < shards; i++ {

@@ -69,7 +69,7 @@ func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *no
 func (c *nodes) start(ctx context.Context, release string, expect int) (*member, error) {
 	cfg := node.Config{
 		App: "bench", Release: release, Name: fmt.Sprintf("n%d", len(c.all)), Bind: anyPort, Data: anyPort, Admin: anyPort,
-		Expect: expect, CookieFile: c.cookie, Kinds: c.workload.kinds(release), PackIdle: true,
+		Expect: expect, CookieFile: c.cookie, Kinds: c.workload.kinds(release), PackIdle: true, Volatile: true,
 	}
 
 	if c.seed != "" {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -179,12 +180,17 @@ func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *grou
 }
 
 // start starts a node with the additional flags in more, and waits for its addresses. Later nodes join the first.
+// Without --production, it has only the protection that those flags name.
 func (g *group) start(ctx context.Context, release string, expect int, more ...string) (*process, error) {
 	args := []string{
 		"node", release + "/" + string(g.workload), "--cookie-file", g.cookie, "--name", "n" + strconv.Itoa(len(g.all)), "--bind", anyPort,
 		"--data", anyPort, "--ops", anyPort, "--admin", anyPort, "--gateway", anyPort,
 	}
 	args = append(args, more...)
+
+	if !slices.Contains(more, "--production") {
+		args = append(args, "--volatile")
+	}
 
 	if expect > 0 {
 		args = append(args, "--expect", strconv.Itoa(expect))
