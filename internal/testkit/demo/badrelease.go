@@ -2,12 +2,11 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/testkit/fleet"
 )
 
 const (
@@ -17,14 +16,41 @@ const (
 	badShards    = "16" // few shards, because rehearsing even a small shard takes several round trips
 )
 
-// stopBadRelease tries to roll out the faulty release, and checks that the gate "answers" stops it. That gate runs
+// stopBadRelease deploys the faulty release, and checks that the gate "answers" stops its automatic rollout. That gate runs
 // sampled messages on copies of the processes in both releases, and compares the results.
 func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) error {
-	d.step("rehearse release %s", badRelease)
-
 	if !clock.Pause(ctx, phasePause) { // give the owners time to sample messages for the comparison
 		return context.Cause(ctx)
 	}
+
+	if err := d.complete(ctx); err != nil {
+		return err
+	}
+
+	d.step("automatic rollout with the gate answers")
+
+	var ro admin.Rollout
+
+	poller := fleet.Poller{Timeout: stallsAfter, Interval: watchEvery}
+
+	err := poller.Until(ctx, "the gate answers has a verdict", func(ctx context.Context) (err error) {
+		ro, err = c.Rollout(ctx, 0)
+		if err == nil && !ro.Phase.Ended() && ro.Ledger.Shards == 0 {
+			err = &PhaseError{Name: "automatic rollout", Rollout: ro}
+		}
+
+		return err
+	})
+
+	switch {
+	case err != nil:
+		return err
+	case ro.Ledger.Shards > 0 || ro.Ledger.Answers == nil || ro.Ledger.Answers.Verdict != admin.AnswersFail:
+		return fmt.Errorf("the gate answers did not stop the faulty release: %w", &PhaseError{Name: "automatic rollout", Rollout: ro})
+	}
+
+	d.note("the gate stopped rollout %d before any shard moved: %s", ro.Revision, ro.Ledger.Answers.Summary)
+	d.step("rehearse release %s", badRelease)
 
 	re, err := c.Rehearse(ctx, admin.RehearsalRequest{To: badRelease, Values: true}, nil)
 	if err != nil {
@@ -33,33 +59,6 @@ func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) err
 
 	d.report.Answers = re.Answers
 	d.note("round trip of %d states: %s", re.Rehearsed, re.Result)
-	d.step("rollout with the gate answers")
-
-	req := admin.StartRequest{
-		To:        badRelease,
-		Gates:     []string{admin.GateAnswers},
-		Actor:     actor,
-		Reason:    reason,
-		RequestID: segue.NewNodeID().String(),
-	}
-
-	for {
-		_, err = c.StartRollout(ctx, req)
-		if !isTransient(err) || !clock.Pause(ctx, adminRetryInterval) {
-			break
-		}
-	}
-
-	ro, missing := c.Rollout(ctx, 0)
-
-	switch {
-	case err == nil || ro.Ledger.Shards > 0:
-		return errors.New("the gate answers did not stop the faulty release")
-	case missing != nil || ro.Ledger.Answers == nil || ro.Ledger.Answers.Verdict != admin.AnswersFail:
-		return fmt.Errorf("rollout: %w", err)
-	}
-
-	d.note("the gate stopped rollout %d before any shard moved: %s", ro.Revision, ro.Ledger.Answers.Summary)
 
 	d.calls.use(d.old...)
 	d.step("stop the nodes of release %s", badRelease)

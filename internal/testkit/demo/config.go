@@ -56,9 +56,10 @@ type Config struct {
 	// Kill kills two nodes of the new release in each rollout that is later undone: one while shards move, and one
 	// during the bake period. It requires at least 3 nodes.
 	Kill bool
-	// PowerLosses, if positive, runs the nodes with synchronous durability and kills all of
-	// them that many times, in rollouts, bakes and undos too.
+	// PowerLosses, if positive, kills all nodes that many times, in rollouts, bakes and undos too.
 	PowerLosses int
+	// AfterRollout defers the power losses until the old nodes have stopped. With one node of each release, they hit a sole node.
+	AfterRollout bool
 	// SharedStore says that NodeCommand keeps state in a database. After the last power
 	// loss, a new cluster with empty data directories then has to resume from it.
 	SharedStore bool

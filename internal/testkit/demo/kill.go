@@ -31,7 +31,7 @@ func killPhases(to string) []phase {
 	}
 	first := phase{
 		name:  "rollout with a kill",
-		start: func(ctx context.Context, c *admin.Client) (admin.Rollout, error) { return c.StartRollout(ctx, r) },
+		start: func(ctx context.Context, c *admin.Client) (admin.Rollout, error) { return takeOver(ctx, c, r) },
 		kill:  func(ro *admin.Rollout) bool { return float64(ro.Share.At) >= share*float64(ro.Share.Total) },
 	}
 	second := phase{

@@ -88,12 +88,16 @@ func (ns *nodes) joinFlags(p *process) []string {
 }
 
 // ready waits until the nodes in group pass their readiness probes, and the first seed lists them as able to own
-// shards.
+// shards. Nodes of another release than the seeds' need only have started, because they stay unready until their rollout.
 func (ns *nodes) ready(ctx context.Context, group []*process) error {
 	poller := fleet.Poller{Timeout: time.Minute, Interval: 50 * time.Millisecond}
 
 	for _, p := range group {
 		err := poller.Until(ctx, "node "+p.Name+" is ready", func(ctx context.Context) error {
+			if p.release != ns.seeds[0].release {
+				return p.Probe(ctx, "/startupz")
+			}
+
 			return errors.Join(p.Probe(ctx, "/readyz"), p.Probe(ctx, "/readyz/handoff"))
 		})
 		if err != nil {

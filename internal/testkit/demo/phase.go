@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/rollout/manual"
 )
 
 // Timing of phases.
@@ -18,7 +19,7 @@ const (
 	askTimeout         = 5 * time.Second        // timeout of one poll
 	stallsAfter        = 60 * time.Second       // a rollout without progress for this long has stalled
 	adminRetryInterval = 100 * time.Millisecond // interval between attempts of an admin request
-	adminRetryTimeout  = 30 * time.Second
+	adminRetryTimeout  = 2 * time.Minute        // a start waits for a backup, and for the automatic rollout to roll back
 )
 
 // A PhaseError reports a rollout that did not complete.
@@ -54,8 +55,15 @@ func rolloutTo(to, name string) phase {
 	r := admin.StartRequest{To: to, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
 
 	return phase{name: name, start: func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
-		return c.StartRollout(ctx, r)
+		return takeOver(ctx, c, r)
 	}}
+}
+
+// takeOver starts a rollout in place of the one that the new nodes begin by themselves.
+//
+// Kept for 0.7.0: its admin API refuses the request during an automatic rollout.
+func takeOver(ctx context.Context, c *admin.Client, r admin.StartRequest) (admin.Rollout, error) {
+	return manual.Starter{Begin: c.StartRollout, List: c.Rollouts}.Start(ctx, r)
 }
 
 // rolloutAndUndo returns the phases of a rollout and its undo.

@@ -57,7 +57,7 @@ func (d *demonstration) powerLosses(ctx context.Context) error {
 	o := outages{d, d.old[0].Admin}
 	defer o.admin.Close()
 
-	for o.left() > 0 {
+	for o.left() > 0 && !o.cfg.AfterRollout {
 		if err := o.cycle(ctx); err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (o *outages) rollOut(ctx context.Context, bake time.Duration) (admin.Rollou
 
 	r := admin.StartRequest{To: o.cfg.To, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String(), BakeMS: bake.Milliseconds()}
 
-	return retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.StartRollout(ctx, r) })
+	return retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return takeOver(ctx, o.admin, r) })
 }
 
 // killWhileMoving kills all nodes when a random share of the shards has moved, and waits until the rollout bakes
@@ -234,6 +234,13 @@ func (o *outages) leaveOldRelease(ctx context.Context) error {
 	}
 
 	o.old, o.nodes.seeds = nil, o.next
+
+	for o.left() > 0 {
+		if err := o.killSoon(ctx, DuringService); err != nil {
+			return err
+		}
+	}
+
 	if !o.cfg.SharedStore {
 		return o.cutPower(ctx, DuringService)
 	}

@@ -69,7 +69,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	d.nodes = &nodes{Fleet: f, programs: cfg.Programs, environ: cfg.environ(dir), share: cfg.share(), started: map[string]int{}}
 
 	if cfg.PowerLosses > 0 {
-		d.nodes.flags, d.calls.timeout = []string{"--durability", "sync", "--shards", outageShards}, outageTimeout
+		d.nodes.flags, d.calls.timeout = []string{"--shards", outageShards}, outageTimeout
 		d.traffic.maxBacklog = time.Second
 	}
 
@@ -314,10 +314,6 @@ func (d *demonstration) move(ctx context.Context) error {
 		return d.powerLosses(ctx)
 	}
 
-	if err := d.complete(ctx); err != nil {
-		return err
-	}
-
 	c := d.old[0].Admin
 	defer c.Close()
 
@@ -326,7 +322,11 @@ func (d *demonstration) move(ctx context.Context) error {
 	}
 
 	for again := true; again; again = d.traffic.sent.Load() < d.cfg.Requests {
-		if err := errors.Join(d.complete(ctx), d.phases(ctx, c, rolloutAndUndo(d.cfg.To, d.cfg.Kill))); err != nil {
+		if err := d.complete(ctx); err != nil {
+			return err
+		}
+
+		if err := d.phases(ctx, c, rolloutAndUndo(d.cfg.To, d.cfg.Kill)); err != nil {
 			return err
 		}
 	}

@@ -63,11 +63,14 @@ func runNode(release string, args []string) error {
 	return n.Run(ctx)
 }
 
-func TestEmbedded(t *testing.T) { survive(t, "") }
+func TestEmbedded(t *testing.T) { survive(t, "", false) }
 
-func TestPostgreSQL(t *testing.T) { survive(t, pgtest.Start(t).DSN) }
+func TestEmbeddedOnASoleNode(t *testing.T) { survive(t, "", true) }
 
-func survive(t *testing.T, dsn string) {
+func TestPostgreSQL(t *testing.T) { survive(t, pgtest.Start(t).DSN, false) }
+
+// survive kills nodes that have the default settings.
+func survive(t *testing.T, dsn string, sole bool) {
 	t.Helper()
 
 	self, err := os.Executable()
@@ -79,6 +82,11 @@ func survive(t *testing.T, dsn string) {
 		To: "2.0.0", Nodes: *nodes, Processes: 500, RequestsPerSecond: 200, PowerLosses: *kills, SharedStore: dsn != "",
 		NodeCommand: []string{self, "node"}, Environ: append(os.Environ(), dsnVariable+"="+dsn), Note: func(line string) { t.Log(line) },
 	}
+
+	if sole {
+		cfg.Nodes, cfg.AfterRollout = 1, true
+	}
+
 	if *logs != "" {
 		cfg.KeepLogs = *logs + "/" + t.Name()
 	}
@@ -95,8 +103,12 @@ func survive(t *testing.T, dsn string) {
 		t.Errorf("the run has shown nothing: %+v", r)
 	}
 
+	if sole && slices.ContainsFunc(r.PowerLosses, func(p demo.PowerLoss) bool { return p.Nodes != 1 }) {
+		t.Errorf("the node was not alone: %+v", r.PowerLosses)
+	}
+
 	for _, phase := range []string{demo.DuringRollout, demo.DuringBake, demo.DuringUndo} {
-		if *kills >= 10 && !slices.ContainsFunc(r.PowerLosses, func(p demo.PowerLoss) bool { return p.During == phase }) {
+		if *kills >= 10 && !sole && !slices.ContainsFunc(r.PowerLosses, func(p demo.PowerLoss) bool { return p.During == phase }) {
 			t.Errorf("no kill during a %s: %+v", phase, r.PowerLosses)
 		}
 	}

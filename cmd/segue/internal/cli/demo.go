@@ -48,7 +48,7 @@ func newDemo(a *app) *cobra.Command {
 	f.IntVar(&cfg.RequestsPerSecond, "requests-per-second", demo.DefaultRequestsPerSecond, "request rate; half of the requests are writes")
 	f.Uint64Var(&cfg.Requests, "requests", 0, "repeat rollout and undo until this many requests were sent (default: once)")
 	f.BoolVar(&cfg.Kill, "kill", false, "kill two nodes of the new release in each rollout, one while shards move and one in the bake")
-	f.IntVar(&cfg.PowerLosses, "power-loss", 0, "run with --durability sync, and kill all nodes this many times at random moments")
+	f.IntVar(&cfg.PowerLosses, "power-loss", 0, "kill all nodes this many times at random moments")
 	f.Lookup("power-loss").NoOptDefVal = strconv.Itoa(demo.DefaultPowerLosses)
 	f.BoolVar(&cfg.BadRelease, "bad-release", false,
 		"try to roll out a release that converts state wrongly, and see the answers gate stop it")
