@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os"
 
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -22,8 +23,14 @@ func ExampleNew() {
 	spans := tracetest.NewInMemoryExporter() // a real service would use an exporter such as otlptracegrpc
 	provider := sdk.NewTracerProvider(sdk.WithSyncer(spans))
 
+	dir, err := os.MkdirTemp("", "shop") // a real service would keep its directory
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+
 	n, err := node.New(node.Config{
-		App: "shop", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Data: "127.0.0.1:0",
+		App: "shop", Release: "1.0.0", Cookie: rand.Text(), Bind: "127.0.0.1:0", Data: "127.0.0.1:0", DataDir: dir,
 		Kinds: []node.Kind{node.NewKind(schema.MustDefine[cart]("cart", 1),
 			node.On("put", func(t *node.Turn, c *cart, m put) (cart, error) {
 				_, span := provider.Tracer("shop").Start(t.Context(), "ask the stock") // add a deadline if the work can block

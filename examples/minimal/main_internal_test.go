@@ -25,26 +25,27 @@ func TestMain(m *testing.M) {
 }
 
 // start runs the program until the test ends.
-func start(t *testing.T, addr string, args ...string) *fleet.Process {
-	t.Helper()
+func start(f *fleettest.Fleet, addr string, args ...string) *fleet.Process {
+	env := []string{"HTTP_ADDR=" + addr, "STATE_DIRECTORY=" + f.Dir}
 
-	f := fleettest.New(t)
-
-	return f.Start("minimal", fleettest.Self([]string{"HTTP_ADDR=" + addr}, append(args, "--cookie-file", f.Cookie, "--bind", "127.0.0.1:0")...))
+	return f.Start("minimal", fleettest.Self(env, append(args, "--cookie-file", f.Cookie, "--bind", "127.0.0.1:0")...))
 }
 
-// The program of the README starts, counts, and ends at SIGTERM.
+// The program of the README starts, counts, ends at SIGTERM, and keeps its count for the next start.
 func TestProgram(t *testing.T) {
 	t.Parallel()
 
-	addr := fleettest.Addr(t)
-	p := start(t, addr)
+	f, addr := fleettest.New(t), fleettest.Addr(t)
 
-	for _, want := range []string{"1", "2", "3"} {
-		visitPage(t, addr, want)
+	for _, counts := range [][]string{{"1", "2", "3"}, {"4"}} {
+		p := start(f, addr)
+
+		for _, want := range counts {
+			visitPage(t, addr, want)
+		}
+
+		fleettest.Must(t, fleet.Stop(fleettest.Context(t, time.Minute), p))
 	}
-
-	fleettest.Must(t, fleet.Stop(fleettest.Context(t, time.Minute), p))
 }
 
 // SIGHUP costs no state. The node goes on with the log level and the token that its files
@@ -62,7 +63,7 @@ func TestHangUp(t *testing.T) {
 	write(token, "former")
 
 	addr := fleettest.Addr(t)
-	p := start(t, addr, "--config", config, "--admin", adminAddr, "--admin-token-file", token)
+	p := start(fleettest.New(t), addr, "--config", config, "--admin", adminAddr, "--admin-token-file", token)
 	visitPage(t, addr, "1")
 
 	for _, step := range []struct {
@@ -104,7 +105,7 @@ func TestPortTaken(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
 
-	p := start(t, other.Listener.Addr().String())
+	p := start(fleettest.New(t), other.Listener.Addr().String())
 	if err := p.Wait(fleettest.Context(t, time.Minute), 1); err != nil || !strings.Contains(p.Log(), "address already in use") {
 		t.Errorf("with the port taken: %v, want status 1 and the reason", err)
 	}

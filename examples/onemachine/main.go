@@ -1,6 +1,6 @@
 // Program onemachine is a web service that is upgraded on one machine, without a load
 // balancer. Start the new release alongside the old one with the same settings, and it takes
-// over the port and the state.
+// over the state in an automatic rollout, and then the port.
 package main
 
 import (

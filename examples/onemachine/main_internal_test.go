@@ -33,7 +33,8 @@ type machine struct {
 func (m *machine) start(release string) *fleet.Process {
 	m.t.Helper()
 
-	return m.fleet.Start(release, fleettest.Self([]string{"RELEASE=" + release, "HTTP_ADDR=" + m.addr},
+	return m.fleet.Start(release, fleettest.Self([]string{"RELEASE=" + release, "HTTP_ADDR=" + m.addr, "STATE_DIRECTORY=" + m.fleet.Dir},
+		"--shards", "8", "--rollout-stage-time", "100ms", "--rollout-bake", "100ms",
 		"--cookie-file", m.fleet.Cookie, "--takeover", filepath.Join(m.fleet.Dir, "sock"), "--bind", "127.0.0.1:0", "--log-format", "text"))
 }
 

@@ -19,7 +19,10 @@ func TestDrainAnswersWhatItApplies(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 
-	n, err := node.New(node.Config{App: "kv", Release: "1.0.0", Bind: "127.0.0.1:0", Shards: 1, CookieFile: cookieFile(t), Kinds: []node.Kind{valueKind()}})
+	n, err := node.New(node.Config{
+		App: "kv", Release: "1.0.0", Bind: "127.0.0.1:0", Shards: 1, CookieFile: cookieFile(t), DataDir: t.TempDir(),
+		Kinds: []node.Kind{valueKind()},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

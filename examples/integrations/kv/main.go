@@ -1,5 +1,5 @@
-// Program kv is an in-memory server that speaks the Redis protocol (RESP2 and RESP3). Its keys
-// survive rollouts and the loss of a node. Each key is a process.
+// Program kv is a server that speaks the Redis protocol (RESP2 and RESP3). Its keys
+// survive rollouts, restarts and the loss of a node. Each key is a process.
 //
 // It implements the common string, hash and expiry commands, and answers all others with an error.
 // Unlike in Redis, a command with several keys is not atomic, and transactions are refused.

@@ -30,7 +30,9 @@ func start(ctx context.Context, t *testing.T, cookie, release string, args ...st
 	s := server{redis: free(t), bind: free(t)}
 	adminAddr := "unix://" + filepath.Join(t.TempDir(), "admin")
 
-	cfg, err := node.LoadConfig(append(args, "--cookie-file", cookie, "--bind", s.bind, "--data", "127.0.0.1:0", "--admin", adminAddr), nil, t.Output())
+	args = append(args, "--cookie-file", cookie, "--bind", s.bind, "--data", "127.0.0.1:0", "--admin", adminAddr, "--data-dir", t.TempDir())
+
+	cfg, err := node.LoadConfig(args, nil, t.Output())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,9 @@ func TestBackRefused(t *testing.T) {
 
 // The release passes the checks that a node makes at startup, including those of messages.
 func TestKind(t *testing.T) {
-	cfg := node.Config{App: "donation", Release: release, CookieFile: "cookie", Kinds: []node.Kind{campaignKind()}, StateLock: stateLock}
+	cfg := node.Config{
+		App: "donation", Release: release, CookieFile: "cookie", DataDir: "data", Kinds: []node.Kind{campaignKind()}, StateLock: stateLock,
+	}
 	if err := cfg.Validate(); err != nil {
 		t.Errorf("Validate() = %v, want nil", err)
 	}
