@@ -31,7 +31,7 @@ func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) err
 
 	var ro admin.Rollout
 
-	poller := fleet.Poller{Timeout: stallsAfter, Interval: watchEvery}
+	poller := fleet.Poller{Timeout: admin.MaxRehearsal, Interval: watchEvery}
 
 	err := poller.Until(ctx, "the gate answers has a verdict", func(ctx context.Context) (err error) {
 		ro, err = c.Rollout(ctx, 0)
