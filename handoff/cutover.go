@@ -335,13 +335,17 @@ func (x *session) frozen(shard segue.ShardID, list []Effect) {
 }
 
 // recordSent counts the record of a cutover as in flight. The caller holds the shard's lock.
-func (x *session) recordSent(addr segue.Address, bytes int) {
+func (x *session) recordSent(shard segue.ShardID, addr segue.Address, bytes int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
 	x.copied(addr)
 
-	f := x.started[addr]
+	f, timed := x.started[addr]
+	if !timed { // the timing ended while the process was being encoded
+		f = inFlight{shard: shard, since: time.Now()}
+	}
+
 	f.bytes = bytes
 	x.started[addr] = f
 	x.bytes += bytes

@@ -142,7 +142,7 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 	}
 
 	if e.Frame.Kind == FrameFlip && l.source != nil {
-		l.source.recordSent(e.Frame.Process, len(e.Frame.Record.Bytes))
+		l.source.recordSent(s.shard, e.Frame.Process, len(e.Frame.Record.Bytes))
 	}
 
 	if e.Frame.Kind == FramePiece && l.source != nil {
