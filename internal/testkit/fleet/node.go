@@ -83,7 +83,7 @@ func (n *Node) Start(c Command) (err error) {
 	}
 
 	if n.fleet.Volatile && !slices.Contains(c.Args, "--production") {
-		c.Env = append([]string{"SEGUE_VOLATILE=true"}, c.Env...) // Kept for 0.7.0: it refuses the flag, but only warns about the variable.
+		c.Env = append([]string{"SEGUE_VOLATILE=true"}, c.Env...) // a program of 0.7.0 would refuse the flag
 	}
 
 	c.Args = slices.Concat(c.Args, []string{
