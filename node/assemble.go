@@ -208,6 +208,9 @@ func (n *Node) releaseConfig(s *storage.Subsystem) *release.Config {
 		Stored:              release.Stored{Checkpointed: s.Restorer.Latest(), Refusal: s.Peers.Refusal, Describe: s.Describe},
 	}
 
+	space := n.cfg.backupPolicy().Space
+	cfg.Stored.Space = func() (free, total int64) { return space(n.cfg.DataDir) }
+
 	if n.cfg.drivesRollouts() {
 		cfg.Policy = new(n.cfg.Rollout.policy())
 	}

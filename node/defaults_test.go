@@ -322,3 +322,47 @@ func TestOlderCopyDoesNotReplaceADefaultDirectory(t *testing.T) {
 		})
 	}
 }
+
+// Each of two volatile nodes has 100 MiB of state, so each protected one needs 200.
+func TestUpgradeWithoutRoomForProtectionMovesNothing(t *testing.T) {
+	t.Parallel()
+
+	const mib = 1 << 20
+
+	for lacking, room := range map[string]struct{ memory, disk int64 }{"memory": {250, 9000}, "disk": {1000, 150}, "": {1000, 9000}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFaultyNodes(t)
+			c.Protect()
+
+			for _, name := range []string{"a", "b"} {
+				cfg := plain(name, "1.0.0")
+				cfg.Volatile, cfg.Memory = true, func() (used, limit uint64) { return 110 * mib, 1000 * mib }
+				c.Start(cfg)
+			}
+
+			c.wantAdded(1)
+
+			for _, name := range []string{"c", "d"} {
+				cfg := plain(name, "1.1.0")
+				cfg.Memory = func() (used, limit uint64) { return 10 * mib, uint64(room.memory * mib) }
+				c.Host(name).Space = func(string) (free, total int64) { return room.disk * mib, 2 * room.disk * mib }
+				c.Launch(cfg)
+			}
+
+			if lacking == "" {
+				c.awaitLatest("the rollout has completed", func(ro admin.Rollout) bool { return ro.Phase == admin.Completed })
+
+				return
+			}
+
+			c.awaitPage(c.Node(3), "/readyz", http.StatusServiceUnavailable, "200 MiB of "+lacking, "--volatile")
+			c.Advance(5 * time.Minute)
+
+			if list, err := c.Node(0).Admin().Rollouts(c.ctx); err != nil || len(list) > 0 {
+				t.Errorf("without %s, the rollouts are %+v, %v", lacking, list, err)
+			}
+
+			c.wantAdded(2)
+		})
+	}
+}

@@ -63,6 +63,7 @@ type Stored struct {
 	// Versions is nil without a store. See [preflight.Config].
 	Versions func(context.Context, segue.ShardID, func(segue.Address, schema.Version)) error
 	Describe func(*ownership.Profile)
+	Space    func() (free, total int64)
 	Refusal  func(t *ownership.Table, from, to *ownership.Member) error
 }
 
@@ -228,6 +229,7 @@ func newPreflight(stored *Stored, c *core.Subsystem, p *process.Subsystem) *pref
 		LatencyBudget:  c.LatencyBudget,
 		StoredVersions: stored.Versions,
 		DescribeStore:  stored.Describe,
+		DiskSpace:      stored.Space,
 		StoreRefusal:   stored.Refusal,
 	})
 

@@ -15,8 +15,9 @@ import (
 type Options map[string]string
 
 const (
-	optionExpiry = "ExpireIdle"
-	optionUnset  = "none"
+	optionExpiry  = "ExpireIdle"
+	optionMirrors = "Mirrors"
+	optionUnset   = "none"
 )
 
 // Options describes k. Its durability is a parameter, because the node supplies the default.
@@ -27,11 +28,14 @@ func (k *Kind) Options(durability handoff.Durability) Options {
 	return o
 }
 
+// Mirrored reports whether the kind has a mirror.
+func (o Options) Mirrored() bool { return o[optionMirrors] != "" }
+
 func (k *Kind) describe(durability handoff.Durability) Options {
 	limits := k.Limits.WithDefaults()
 	o := Options{
 		"Durable":             [...]string{handoff.Volatile: "off", handoff.Async: "async", handoff.Sync: "sync"}[durability],
-		"Mirrors":             strconv.Itoa(k.Mirrors),
+		optionMirrors:         strconv.Itoa(k.Mirrors),
 		"WhenLost(Empty)":     strconv.FormatBool(k.StartEmpty),
 		"Snapshots":           strconv.FormatBool(k.Snapshot),
 		"NonBlocking":         strconv.FormatBool(k.NonBlocking),

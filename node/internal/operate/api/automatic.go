@@ -42,6 +42,12 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 		return err
 	}
 
+	if req.Undoes == 0 {
+		if err := b.Preflight.CheckRoom(ctx, req.Auto.Replicas); err != nil {
+			return err
+		}
+	}
+
 	var err error
 	req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates)
 	if err != nil { // warnings about gates without data are dropped; the readiness probe shows those gates

@@ -103,8 +103,6 @@ func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Mem
 	need, free, known := sumHeadroom(old, next, hosts)
 	spare := free - largestOwn(next)
 
-	const mebibyte = 1 << 20
-
 	switch {
 	case !known, need <= spare, need <= free && len(next) == 1:
 		return ""

@@ -59,6 +59,9 @@ type Config struct {
 	// DescribeStore adds the present health of this node's store to a profile.
 	DescribeStore func(*ownership.Profile)
 
+	// DiskSpace returns the free and total bytes of the data directory's volume, or zeros if they are unknown.
+	DiskSpace func() (free, total int64)
+
 	// StoreRefusal returns why durable state must not go from one member to another.
 	StoreRefusal func(t *ownership.Table, from, to *ownership.Member) error
 }
