@@ -134,7 +134,7 @@ func noFaultTolerance(s *Survey) []Finding {
 	case s.status.Leader == "" || s.status.Tolerates > 0:
 		return nil
 	case s.raft.Wanted == 1:
-		return findingf(risky, "run three nodes; set --voters 3 if they are volatile, or if one had --voters 1", "there is only one voter: if it fails, the cluster is unavailable")
+		return findingf(risky, "start more nodes, with --voters 3", "there is only one voter: if it fails, the cluster is unavailable")
 	}
 
 	return findingf(risky, "segue raft list", "if one more voter fails, the cluster loses its quorum and is unavailable")
