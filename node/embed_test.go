@@ -17,7 +17,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
-	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguemap"
 	"github.com/segue-cluster/segue/seguetest"
@@ -79,7 +78,7 @@ func wantCollected(t *testing.T, r *prometheus.Registry, line string) {
 
 func TestCollectorSharesARegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := testcluster.Volatile(seguetest.New(t))
+		c := seguetest.New(t)
 		r := prometheus.NewPedanticRegistry()
 		d := seguemap.MustDefine[int]("numbers", 1)
 		r.MustRegister(collectors.NewGoCollector())
