@@ -15,7 +15,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// endanger notes that the machine's node has failed, and what the manual allows that to lose.
+// endanger notes that the machine's node has failed, and what the manual allows that to lose. With the defaults, the
+// oracle accepts none of these excuses.
 func (w *world) endanger(m *machine) {
 	oldest := w.step.began.Add(-2 * node.DefaultAsyncBound) // the store may have failed since the step began
 

@@ -33,23 +33,27 @@ const (
 	inUndo            backupPhase = "undo of a restore"
 )
 
-// withBackups turns on the cluster's own backups in half of the seeds. Most of those that can take another step get one with a
-// blow. As the last step, it leaves the others of known seeds as they are.
+// withBackups turns on the cluster's own backups in half of the seeds, if the defaults have not. Most of that half get a further step
+// with a blow. As the last step, it leaves the others of known seeds as they are.
 func withBackups(p plan) plan {
 	r := rand.New(rand.NewPCG(p.seed, 1<<46))
 	if !chance(r, 50) {
 		return p
 	}
 
-	p.Backups = backupSettings{Keep: pick(r, 1, 2, node.DefaultBackupKeep), Every: pick(r, 0, 0, time.Minute)}
+	if !p.Defaults {
+		p.Backups = backupSettings{Keep: pick(r, 1, 2, node.DefaultBackupKeep), Every: pick(r, 0, 0, time.Minute)}
+	}
 
-	if slices.ContainsFunc(p.steps, func(s step) bool {
-		return s.last || s.name == majorStep || s.name == retireStep || s.name == "automatic deploy"
-	}) {
+	if slices.ContainsFunc(p.steps, func(s step) bool { return s.final() || s.name == "automatic deploy" }) {
 		return p
 	}
 
 	phase := pick(r, inRolloutBackup, inRolloutBackup, inScheduledBackup, inHandOver, inHandOver, inDiff, inRestoreBackup, inRestore, inRestore, inUndo)
+	if p.Defaults && phase == inScheduledBackup { // they have no schedule
+		phase = inRolloutBackup
+	}
+
 	a := &ambush{blow: pick(r, blows()...)}
 	s := step{name: fmt.Sprint("backups: ", phase, " + ", a.name)}
 
@@ -72,8 +76,6 @@ func withBackups(p plan) plan {
 }
 
 func (w *world) keepBackups(m *machine, r *run, cfg *node.Config) {
-	cfg.Backups = node.BackupPolicy{Keep: w.Backups.Keep, Every: w.Backups.Every}
-
 	if w.Backups.Vaults {
 		cfg.Kinds = append(cfg.Kinds, accountKind[plainAccount](w, vaultKind, r, w.Patches, w.mirrorOption(), w.replacementHook()))
 	}

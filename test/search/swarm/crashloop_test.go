@@ -25,7 +25,7 @@ const (
 // withCrashLoop gives some seeds a further rollout, during which the old nodes crash in turn. As the last step, it leaves
 // the others of known seeds as they are.
 func withCrashLoop(p plan) plan {
-	if end := p.steps[len(p.steps)-1]; end.last || end.name == majorStep || end.name == retireStep {
+	if p.steps[len(p.steps)-1].final() {
 		return p
 	}
 

@@ -3,6 +3,7 @@
 //
 //   - no acknowledged write, message or timer is lost or applied twice;
 //   - state is missing or outdated only if the cluster reports a loss, and only where the manual allows one;
+//   - with the default protection, which most seeds have, only the destruction of all copies allows one;
 //   - a release that has failed the gate "answers" (a comparison of behavior) serves nothing, and no
 //     correct release fails it;
 //   - with automatic rollouts, an unapproved release neither runs nor turns ready, and an approved one serves in the end;
@@ -13,7 +14,7 @@
 // TestReach instead enumerates the paths by which state enters service on a node, and takes each with a process in each
 // condition, such as quarantined or passive; see "make reach".
 //
-// TestSickMachine runs the recommended set-up while one machine misbehaves in any way. It excuses no loss, and has no
+// TestSickMachine runs the defaults, or async durability, while one machine misbehaves in any way. It excuses no loss, and has no
 // operator; see "make sick".
 //
 // The package contains only tests. "make scenarios" runs a few seeds, and "make swarm" more.

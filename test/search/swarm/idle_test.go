@@ -39,14 +39,6 @@ func withIdleTime(p plan) plan {
 	return p
 }
 
-func (f features) mirrorOption() node.KindOption {
-	if f.Mirrors {
-		return node.Mirrors(1)
-	}
-
-	return node.Mirrors(0)
-}
-
 func (w *world) withVisitKind(kinds []node.Kind) []node.Kind {
 	if !w.Visits {
 		return kinds

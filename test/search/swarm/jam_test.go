@@ -35,7 +35,12 @@ func (w *world) withJamKind(kinds []node.Kind) []node.Kind {
 		return kinds
 	}
 
-	return append(kinds, node.NewKind(schema.MustDefine[jammed]("jam", 1), node.Mirrors(0),
+	mirrors := node.Mirrors(0)
+	if w.Defaults {
+		mirrors = w.mirrorOption()
+	}
+
+	return append(kinds, node.NewKind(schema.MustDefine[jammed]("jam", 1), mirrors,
 		node.On("write", func(_ *node.Turn, j *jammed, m writeJam) (struct{}, error) {
 			j.Writes++
 

@@ -170,8 +170,8 @@ func without(list []*machine, some ...*machine) []*machine {
 
 func (w *world) config(m *machine, r *run) node.Config {
 	cfg := node.Config{
-		Name: m.name, Release: m.release.String(), Kinds: w.withAnswers(r, w.withJamKind(w.kinds(r))), DataDir: m.dir, Shards: w.Shards, Checkpoint: w.Checkpoint,
-		Volatile: true, Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, FenceEarly: true, DrainTimeout: drainTimeout,
+		Name: m.name, Release: m.release.String(), Kinds: w.withAnswers(r, w.withJamKind(w.kinds(r))), DataDir: m.dir, Shards: w.Shards,
+		Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, FenceEarly: true, DrainTimeout: drainTimeout,
 		Logger: slog.New(slog.NewTextHandler(runLog{w.journal, r}, nil)).With("machine", m.name),
 	}
 
@@ -185,20 +185,12 @@ func (w *world) config(m *machine, r *run) node.Config {
 		cfg.Join = append(cfg.Join, w.cluster.Addr(peer.name))
 	}
 
-	if w.Mirrors && w.MirrorAll {
-		cfg.Mirrors = 1
-	}
-
 	if m.expect == 1 {
 		cfg.Join = []string{}
 	}
 
-	if m.release.storage != noStore {
-		cfg.Durability = w.Level
-
-		if w.Passivate {
-			cfg.PassivateAfter = time.Second
-		}
+	if m.release.storage != noStore && w.Passivate {
+		cfg.PassivateAfter = time.Second
 	}
 
 	switch {
@@ -208,6 +200,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 		cfg.Store = volume{m.disk.Open(), &m.filled, &m.syncDelay}
 	}
 
+	w.setProtection(m, &cfg)
 	w.governMemory(m, &cfg)
 	w.governProcessors(m, r)
 	w.setFailover(m, &cfg)

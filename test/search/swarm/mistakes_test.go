@@ -46,7 +46,10 @@ func mistakes() []action {
 	return all
 }
 
+// withoutDurability removes the store. A node with the defaults then falls back from a database to the embedded store, and loses
+// that only by being volatile.
 func withoutDurability(cfg *node.Config) {
+	cfg.Volatile = cfg.Volatile || cfg.Store == nil || !cfg.Store.Shared()
 	cfg.Durability = ""
 	cfg.Store = nil
 	cfg.PassivateAfter = 0
@@ -128,24 +131,24 @@ func (w *world) addUnfit(mistake func(*node.Config)) {
 
 // rewindDatabase returns the database to an earlier state, under running or stopped nodes.
 func (w *world) rewindDatabase() {
-	restore, since := w.database.Backup(), time.Now().Add(-2*node.DefaultAsyncBound)
+	restore, saved := w.database.Backup(), time.Now()
 	w.sleep(time.Second + upTo(w.rand, 3*time.Second))
 
 	rewind := func() {
 		w.notef("rewind the database")
-		w.oracle.excuse(since)
+		w.oracle.excuse(saved.Add(-2 * node.DefaultAsyncBound))
 		restore()
 	}
 
 	if chance(w.rand, 30) {
 		w.reboot(rewind)
-
-		return
+	} else {
+		rewind()
+		w.sleep(upTo(w.rand, 6*time.Second))
+		w.reboot(func() {})
 	}
 
-	rewind()
-	w.sleep(upTo(w.rand, 6*time.Second))
-	w.reboot(func() {})
+	w.oracle.allow(excuse{oldest: saved, newest: time.Now(), destruction: true}) // the database has the only copy
 }
 
 // damageFile kills a node and damages its embedded store. If the node refuses the store, the
@@ -175,7 +178,7 @@ func (w *world) damageFile() {
 		w.must(os.Remove(path))
 	}
 
-	w.oracle.excuse(time.Time{})
+	w.oracle.allow(excuse{destruction: len(w.machines) == 1})
 	w.start(m)
 
 	upsets := m.upsets

@@ -60,7 +60,7 @@ func (w *world) launchStrays() []*seguetest.Node {
 
 	for _, m := range strays {
 		m.release, m.expect = w.release, len(strays)
-		m.release.storage = noStore
+		m.release.storage = w.leastStorage()
 		w.replaceDisk(m)
 
 		cfg := w.config(m, &run{name: m.name, release: m.release})

@@ -16,8 +16,9 @@ import (
 
 // An oracle compares what clients read with what they were told before.
 type oracle struct {
-	journal *journal
-	shards  uint32
+	journal   *journal
+	shards    uint32
+	protected bool // the cluster has the defaults, so only destruction excuses a loss
 
 	mu        sync.Mutex
 	known     map[string]map[string]time.Time // by account and entry: when it was first acknowledged or read
@@ -52,6 +53,8 @@ type excuse struct {
 	oldest time.Time // earlier writes are safe
 	newest time.Time // later writes are safe, unless this is zero
 	only   string    // the shards of other machines are safe, unless this is empty
+
+	destruction bool // the event has destroyed the writes on every disk that had them
 }
 
 func (e excuse) allows(l loss) bool { return e.only == "" || e.only == l.machine }
@@ -171,8 +174,12 @@ func (o *oracle) doubt(rule string, written time.Time, text, address string) {
 // excuse allows the loss of writes that were made since the given time.
 func (o *oracle) excuse(oldest time.Time) { o.allow(excuse{oldest: oldest}) }
 
-// allow adds an excuse that arises now.
+// allow adds an excuse that arises now, unless the defaults promise to withstand its event.
 func (o *oracle) allow(e excuse) {
+	if o.protected && !e.destruction {
+		return
+	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 

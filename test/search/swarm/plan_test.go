@@ -23,12 +23,15 @@ const (
 
 // features are fixed for a seed.
 type features struct {
+	Defaults bool // the nodes are not volatile, and neither they nor their kinds set any protection
+	Grows    bool // one node forms the cluster, although it gets three or more
+
 	Nodes      int // of each release
 	Shards     uint32
 	Level      node.Durability // of releases with a store
 	Files      bool            // the embedded store is diskstore, otherwise a simulated disk
 	Checkpoint bool
-	Mirrors    bool
+	Mirrors    bool // with Defaults, only while the store is embedded
 	MirrorAll  bool // with Mirrors, Config.Mirrors is set too, so that empty shards have mirrors
 	Passivate  bool
 	Sections   bool // section.Map
@@ -64,6 +67,7 @@ type release struct {
 	flaw    flaw // empty in a good release
 
 	automatic bool // it starts its own rollout
+	unhurried bool // that rollout has the default stages and times
 }
 
 func (r release) String() string { return fmt.Sprintf("1.%d.0", r.serial) }
@@ -97,6 +101,9 @@ type step struct {
 
 	fault *fault
 }
+
+// final reports whether no deploy may follow the step.
+func (s step) final() bool { return s.last || s.name == majorStep || s.name == retireStep }
 
 func (s step) String() string {
 	if s.fault == nil {
@@ -133,6 +140,8 @@ func drawPlan(seed uint64) plan {
 		Patches:   chance(rand.New(rand.NewPCG(seed, math.MaxUint64)), 60), // a source of its own keeps the steps of known seeds
 		MirrorAll: drawMirrorAll(seed),
 	}
+
+	p = withDefaults(p, volatileSeeds)
 
 	// Leaving out half of everything lets the rest repeat and interact more often.
 	someActions, someFaults := subset(r, slices.Concat(operations(), mistakes())), subset(r, faults())

@@ -48,7 +48,7 @@ func (w *world) formBesideIgnoringNodes() {
 	w.machines = nil
 	w.releases++
 
-	ignoring := release{serial: w.releases, version: w.release.version, storage: pick(w.rand, embedded, noStore)}
+	ignoring := release{serial: w.releases, version: w.release.version, storage: pick(w.rand, embedded, w.leastStorage())}
 	required, strays := chance(w.rand, 50), w.provision(2, ignoring)
 
 	if required {

@@ -131,6 +131,11 @@ func (w *world) roll(to release, end ending) bool {
 		return true
 	}
 
+	return w.conclude(revision, to, end)
+}
+
+// conclude is [world.roll] for a rollout that has begun.
+func (w *world) conclude(revision segue.Revision, to release, end ending) bool {
 	w.mayStrike(4)
 
 	if end == abort {

@@ -211,10 +211,7 @@ var registerMap = seguemap.MustDefine[mapValue]("register", 1)
 
 // kinds returns the service as one run of a node has it.
 func (w *world) kinds(r *run) []node.Kind {
-	mirrors := node.Mirrors(0)
-	if w.Mirrors {
-		mirrors = node.Mirrors(1)
-	}
+	mirrors := w.mirrorOption()
 
 	common := []node.KindOption{mirrors}
 	if w.Retries {

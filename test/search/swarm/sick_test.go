@@ -26,7 +26,13 @@ import (
 var control = flag.String("control", "", `replace the faults of TestSickMachine: "none", or "death" for a clean death`)
 
 // sickSeeds run without -seed.
-var sickSeeds = []uint64{
+var sickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
+
+// defaultSickSeeds draw the defaults.
+var defaultSickSeeds = []uint64{}
+
+// asyncSickSeeds never draw the defaults, because they were chosen for what they reach with async durability.
+var asyncSickSeeds = []uint64{
 	4246, 6080, 7078, 11296, 11383, 11394, 20110, 20193, 20542, 20543, 21233, 21636, 21734, 22384, 23262, 23403, 25098, 31082, 36350, 39197,
 	39357,
 }
@@ -51,8 +57,8 @@ type sickPlan struct {
 }
 
 func (p sickPlan) String() string {
-	return fmt.Sprintf("seed %d: %s %s, %v; %d machines, %d shards, latency %v, passivation %t",
-		p.seed, p.trouble, p.phase, p.course, p.Nodes, p.Shards, p.Latency, p.Passivate)
+	return fmt.Sprintf("seed %d: %s %s, %v; %d machines, %d shards, latency %v, passivation %t, defaults %t, formed by one %t",
+		p.seed, p.trouble, p.phase, p.course, p.Nodes, p.Shards, p.Latency, p.Passivate, p.Defaults, p.Grows)
 }
 
 func drawSickPlan(seed uint64) sickPlan {
@@ -70,6 +76,8 @@ func drawSickPlan(seed uint64) sickPlan {
 		phase: pick(r, atRest, atRest, atRest, inRehearsal, inStages, inStages, inBake, inTrial, inStop, inRollback, inReplacement),
 	}
 
+	p.plan = withDefaults(p.plan, asyncSickSeeds)
+
 	switch n := r.IntN(100); {
 	case *control == "none":
 		p.trouble = noTrouble
@@ -86,8 +94,8 @@ func drawSickPlan(seed uint64) sickPlan {
 	return p
 }
 
-// TestSickMachine checks the promise of the recommended set-up: whatever one machine does, nothing is lost, and service and
-// mirrors return without an operator.
+// TestSickMachine checks the promise of the defaults, which also holds with async durability: whatever one machine does, nothing is
+// lost, and service and mirrors return without an operator.
 func TestSickMachine(t *testing.T) {
 	if !slices.Contains([]string{"", "none", "death"}, *control) {
 		t.Fatalf("unknown -control %q", *control)
@@ -146,14 +154,25 @@ func newSickWorld(t *testing.T, p sickPlan) *sickWorld {
 	return w
 }
 
-// configure replaces the settings of the swarm with the recommended ones, as the chart has them. Only the rollout is shorter.
+// configure replaces the settings of the swarm with the defaults, or with those of async durability in production. Successors are
+// awaited as in the chart, and the rollout is shorter.
 func (w *sickWorld) configure(m *machine, r *run, cfg *node.Config) {
 	automatic := !w.manual && (slices.Contains(w.old, m) || slices.Contains(w.fresh, m)) // one that was stopped must not deploy itself
 
-	c, err := node.LoadConfig([]string{
-		"--production", "--durability=async", "--rollout-gates=answers,errors,latency,resources", "--successor-wait=2m", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
+	args := []string{
+		"--successor-wait=2m", "--data-dir=" + m.dir, "--cookie-file=" + w.cookie,
 		"--rollout-stages=50,100", "--rollout-stage-time=2s", "--rollout-bake=3s", fmt.Sprint("--auto-rollout=", automatic),
-	}, nil, io.Discard)
+	}
+
+	if !w.Defaults {
+		args = append(args, "--production", "--durability=async")
+	}
+
+	if !w.Defaults || !automatic { // seguetest leaves the default gates only to automatic rollouts
+		args = append(args, "--rollout-gates=answers,errors,latency,resources")
+	}
+
+	c, err := node.LoadConfig(args, nil, io.Discard)
 	w.must(err)
 
 	c.Name = cfg.Name
@@ -181,11 +200,18 @@ func (w *sickWorld) simulate() {
 	defer w.halt()
 
 	w.old = w.provision(w.Nodes, w.release)
-	for _, m := range w.old[:3] {
-		m.expect = 3
+
+	founders := w.old[:3]
+	if w.Grows {
+		founders = w.old[:1]
+	}
+
+	for _, m := range founders {
+		m.expect = len(founders)
 	}
 
 	w.settle()
+	w.awaitVoters()
 
 	for _, m := range w.old {
 		m.expect = 0

@@ -331,8 +331,8 @@ func (w *sickWorld) slowEverything() {
 	w.after(span, func() { set(0, 0) })
 }
 
-// crashEverything is the only fault that may lose writes: those of the last async bound. Slow disks make use of that bound.
-// They also stop the acknowledgements up to two syncs before the crash.
+// crashEverything is the only fault that may lose writes, and only with async durability: those of the last async bound. Slow
+// disks make use of that bound. They also stop the acknowledgements up to two syncs before the crash.
 func (w *sickWorld) crashEverything() {
 	sync := pickMillis(w.faults, 0, 0, 700, 3000)
 	lead := sync/2 + upTo(w.faults, 2*sync+1)

@@ -234,7 +234,7 @@ func (w *sickWorld) inspect() (s admin.Status, err error) {
 
 	w.oracle.reported(losses, w.step.began)
 
-	if w.drawn.trouble != allCrash { // there, the record of a loss may follow its discovery
+	if w.drawn.trouble != allCrash || w.Defaults { // otherwise the record of a loss may follow its discovery
 		w.oracle.judge()
 	}
 

@@ -42,7 +42,7 @@ func mishaps() []mishap {
 // withStanding ends two fifths of the seeds with automatic rollouts, which keeps the steps of known seeds.
 func withStanding(p plan) plan {
 	r := rand.New(rand.NewPCG(p.seed, 1<<57))
-	if end := p.steps[len(p.steps)-1]; end.last || end.name == majorStep || end.name == retireStep || !chance(r, 40) {
+	if p.steps[len(p.steps)-1].final() || !chance(r, 40) {
 		return p
 	}
 
@@ -70,7 +70,14 @@ func (w *world) automate(r *run, cfg *node.Config) {
 	}
 
 	cfg.AutoRollout = true
-	cfg.Rollout = node.RolloutPolicy{Stages: []int{50, 100}, StageTime: 2 * time.Second, Bake: time.Second, Gates: []string{admin.GateAnswers}}
+
+	if !r.release.unhurried {
+		cfg.Rollout = node.RolloutPolicy{Stages: []int{50, 100}, StageTime: 2 * time.Second, Bake: time.Second}
+	}
+
+	if !w.Defaults {
+		cfg.Rollout.Gates = []string{admin.GateAnswers}
+	}
 
 	w.clients.run(func(ctx context.Context) {
 		for clock.Pause(ctx, 500*time.Millisecond) && !r.exited.Load() {

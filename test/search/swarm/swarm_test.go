@@ -25,7 +25,14 @@ var (
 	only      = flag.String("step", "", "simulate only the seeds with a step that contains this text")
 )
 
-var ownSeeds = []uint64{
+// ownSeeds run without -seed.
+var ownSeeds = slices.Concat(volatileSeeds, defaultSeeds)
+
+// defaultSeeds draw the defaults.
+var defaultSeeds = []uint64{}
+
+// volatileSeeds never draw the defaults, because they were chosen for what they reach with their explicit settings.
+var volatileSeeds = []uint64{
 	4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 373, 654, 1439, 1577, 1728, 2168, 2330, 2837, 3068, 3183, 4410, 6159, 777472, 880544,
 	87, 105, 260, 290, 1798555703, 1798556528, 1798556888, 1798558991, 20022, 20080, 20104, 20129, 20181,
 	2155, 30542, 30841, 40985, 41049, 4055, 4080, 4115, 6516, 11, 15, 20,
@@ -44,22 +51,27 @@ func chosenSeeds(own []uint64) (seeds []uint64) {
 	return seeds
 }
 
+func drawSwarmPlan(seed uint64) plan {
+	p := withJam(withBadRelease(withRepair(withPartialRestore(drawPlan(seed)))))
+	p = withFullDisk(withIdleTime(p))
+	p = withNetworkMistakes(p)
+	p = withRetainedCopy(p)
+	p = withMemoryPressure(p)
+	p = withSlowDisks(withClockSkew(p))
+	p = withSuccessors(withFullStop(withFailover(p)))
+	p = withStaging(withDestructiveRelease(withRequiredStore(p)))
+	p = withVersions(p) // no step may follow its own, because no later release would keep its schemas
+	p = withStanding(withCrashLoop(p))
+	p = withBackups(p)
+
+	return withGrowth(withTakeover(p))
+}
+
 func TestSwarm(t *testing.T) {
 	var blocks blockCensus
 
 	for _, seed := range chosenSeeds(ownSeeds) {
-		p := withJam(withBadRelease(withRepair(withPartialRestore(drawPlan(seed)))))
-		p = withFullDisk(withIdleTime(p))
-		p = withNetworkMistakes(p)
-		p = withRetainedCopy(p)
-		p = withMemoryPressure(p)
-		p = withSlowDisks(withClockSkew(p))
-		p = withSuccessors(withFullStop(withFailover(p)))
-		p = withStaging(withDestructiveRelease(withRequiredStore(p)))
-		p = withVersions(p) // no step may follow its own, because no later release would keep its schemas
-		p = withStanding(withCrashLoop(p))
-		p = withBackups(p)
-
+		p := drawSwarmPlan(seed)
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
 			continue
 		}
@@ -86,7 +98,12 @@ func simulate(t *testing.T, p plan, blocks *blockCensus) {
 
 	defer w.end()
 
-	w.form()
+	if p.Grows {
+		w.formWith(1)
+	} else {
+		w.form()
+	}
+
 	w.startClients()
 	w.addSleepers()
 	w.sleep(time.Second)
@@ -118,6 +135,7 @@ func (w *world) play(s step) {
 	}
 
 	w.settle()
+	w.awaitVoters()
 	w.auditStanding()
 	w.audit()
 	w.auditBackups()

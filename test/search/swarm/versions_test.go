@@ -59,16 +59,12 @@ func (w *world) withMatchKind(r *run, kinds []node.Kind) []node.Kind {
 		return kinds
 	}
 
-	state, mirrors := schema.MustDefine[match]("match", 1), 0
+	state := schema.MustDefine[match]("match", 1)
 	if r.release.major {
 		state = schema.MustDefine[match]("match", 2, schema.Was[match](1), schema.Restart(1, "The rules have changed."))
 	}
 
-	if w.Mirrors {
-		mirrors = 1
-	}
-
-	return append(kinds, node.NewKind(state, node.Mirrors(mirrors),
+	return append(kinds, node.NewKind(state, w.mirrorOption(),
 		node.On("move", func(_ *node.Turn, s *match, m makeMove) (entry, error) {
 			e, _ := s.Moves.Get(m.ID)
 			e = entry{Count: e.Count + 1, Version: int(state.Head())}

@@ -102,6 +102,7 @@ func newWorld(t *testing.T, p plan) *world {
 		journal: &journal{began: time.Now()}, carts: cartTable{items: map[string]int{}},
 	}
 	w.oracle = newOracle(w.journal, p.Shards)
+	w.oracle.protected = p.Defaults
 	w.publish()
 
 	memnet.Of(w.cluster).Delay(func(from, to netip.Addr) time.Duration {
@@ -119,10 +120,12 @@ func newWorld(t *testing.T, p plan) *world {
 }
 
 // form starts a new cluster of the current release.
-func (w *world) form() {
-	founders := w.provision(w.Nodes, w.release)
+func (w *world) form() { w.formWith(w.Nodes) }
 
-	if w.Nodes == 3 {
+func (w *world) formWith(nodes int) {
+	founders := w.provision(nodes, w.release)
+
+	if nodes == 3 && !w.Grows {
 		for _, m := range founders {
 			m.expect = 3
 		}
