@@ -27,8 +27,9 @@ func withDefaults(p plan, pinned []uint64) plan {
 	p.Level, p.Mirrors, p.MirrorAll, p.Checkpoint = node.DurabilitySync, true, true, true
 	p.Backups = backupSettings{Keep: node.DefaultBackupKeep}
 
-	if !p.Strict {
+	if !p.Strict { // TestSickMachine chooses these itself
 		p.release.storage = pick(r, embedded, embedded, embedded, embedded, shared)
+		p.release.automatic = true
 	}
 
 	return p

@@ -178,7 +178,9 @@ func (w *world) damageFile() {
 		w.must(os.Remove(path))
 	}
 
-	w.oracle.allow(excuse{destruction: len(w.machines) == 1})
+	damaged := time.Now()
+
+	w.oracle.excuse(time.Time{})
 	w.start(m)
 
 	upsets := m.upsets
@@ -187,6 +189,8 @@ func (w *world) damageFile() {
 	}
 
 	if m.run != nil && m.upsets == upsets {
+		w.oracle.allow(excuse{newest: damaged, destruction: len(w.machines) == 1}) // otherwise a mirror has a copy
+
 		return
 	}
 
@@ -257,6 +261,7 @@ func (w *world) loseDisk() {
 func (w *world) strayNode() {
 	r := w.plan.release
 	r.storage = w.release.storage
+	r.automatic = r.automatic && r.serial == w.release.serial // it would otherwise deploy itself
 
 	m := w.provision(1, r)[0]
 	w.sleep(upTo(w.rand, 6*time.Second))

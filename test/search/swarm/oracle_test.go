@@ -171,7 +171,7 @@ func (o *oracle) doubt(rule string, written time.Time, text, address string) {
 	o.suspect(rule, written, text, address)
 }
 
-// excuse allows the loss of writes that were made since the given time.
+// excuse allows the loss of writes that were made since the given time, unless the cluster has the defaults.
 func (o *oracle) excuse(oldest time.Time) { o.allow(excuse{oldest: oldest}) }
 
 // allow adds an excuse that arises now, unless the defaults promise to withstand its event.

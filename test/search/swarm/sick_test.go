@@ -29,7 +29,7 @@ var control = flag.String("control", "", `replace the faults of TestSickMachine:
 var sickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
 
 // defaultSickSeeds draw the defaults.
-var defaultSickSeeds = []uint64{}
+var defaultSickSeeds = []uint64{7008, 7011, 7015, 7016, 7028}
 
 // asyncSickSeeds never draw the defaults, because they were chosen for what they reach with async durability.
 var asyncSickSeeds = []uint64{

@@ -79,6 +79,10 @@ func (w *world) automate(r *run, cfg *node.Config) {
 		cfg.Rollout.Gates = []string{admin.GateAnswers}
 	}
 
+	if r.release.serial == 0 { // the first release is never barred, and starts before the clients
+		return
+	}
+
 	w.clients.run(func(ctx context.Context) {
 		for clock.Pause(ctx, 500*time.Millisecond) && !r.exited.Load() {
 			if n := r.launched.Load(); n != nil && w.isBarred(r.release) && n.Ready(ctx) == nil && w.isBarred(r.release) && !r.exited.Load() {

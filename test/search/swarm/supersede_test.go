@@ -66,11 +66,14 @@ func (w *world) takeOver() {
 	w.retireAll(old)
 }
 
-// auditTakeover requires that the operator has got a rollout of their own, unless the automatic one could have moved every shard.
+// auditTakeover requires that the operator has got a rollout of their own, unless short stages or a fault
+// have given the automatic one time to move every shard.
 func (w *world) auditTakeover(revision segue.Revision, to release) {
 	ro := w.command(fmt.Sprint("show rollout ", revision), func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
 		return c.Rollout(ctx, revision)
 	})
+
+	w.notef("the request has returned rollout %d; it is automatic: %t", revision, ro.Automatic)
 
 	if ro.Automatic && to.unhurried && !w.step.disturbed {
 		w.violatef("takeover", "the request was answered with the automatic rollout %d, which is %s", revision, ro.Phase)

@@ -22,14 +22,14 @@ var (
 	seedCount = flag.Uint64("seeds", 1, "number of seeds to simulate, starting at -seed")
 	logDir    = flag.String("logs", "", "`directory` that receives the full log of each failed seed")
 	tell      = flag.Bool("tell", false, "print the full log of every seed")
-	only      = flag.String("step", "", "simulate only the seeds with a step that contains this text")
+	only      = flag.String("step", "", "simulate only the seeds whose steps or features contain this text")
 )
 
 // ownSeeds run without -seed.
 var ownSeeds = slices.Concat(volatileSeeds, defaultSeeds)
 
 // defaultSeeds draw the defaults.
-var defaultSeeds = []uint64{}
+var defaultSeeds = []uint64{7009, 7020, 7023, 7025, 7038, 7047, 7050, 7067, 7082, 7097}
 
 // volatileSeeds never draw the defaults, because they were chosen for what they reach with their explicit settings.
 var volatileSeeds = []uint64{
@@ -72,7 +72,7 @@ func TestSwarm(t *testing.T) {
 
 	for _, seed := range chosenSeeds(ownSeeds) {
 		p := drawSwarmPlan(seed)
-		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
+		if !strings.Contains(p.String(), *only) {
 			continue
 		}
 
