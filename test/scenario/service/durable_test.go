@@ -258,6 +258,7 @@ func TestDurabilitySettings(t *testing.T) {
 		},
 	} {
 		cfg := release("1.0.0")
+		cfg.Volatile = true
 		change(&cfg)
 		if !strings.Contains(fmt.Sprint(cfg.Validate()), want) {
 			t.Errorf("Validate() = %v, want %q", cfg.Validate(), want)
