@@ -61,7 +61,7 @@ func (m *machine) sections(args ...string) (passed []string) {
 func TestScriptRunsEverySectionInOneCycle(t *testing.T) {
 	t.Parallel()
 
-	const turns, budget = 16, 60
+	const turns, budget = 17, 60
 
 	m := newMachine(t, nil)
 	table, _ := m.run("cat", ".ci/suites")
@@ -97,7 +97,7 @@ func TestScriptRunsEverySectionInOneCycle(t *testing.T) {
 		}
 	}
 
-	if runs["tests"] != turns || runs["race-node"] != 1 {
+	if runs["tests"] != turns || runs["race-node-1"] != 1 {
 		t.Errorf("the runs are %v; want the tests in each turn, and the race detector once", runs)
 	}
 

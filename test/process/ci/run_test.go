@@ -17,12 +17,12 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	const install = "apt-get install -y --no-remove --no-install-recommends "
 
 	for section, want := range map[string][]string{
-		"lint":       {"make lint"},
-		"tests":      {"make test"},
-		"race-node":  {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG="},
-		"race-swarm": {install + "gcc libc6-dev", "make race SEED=1 MODULES= PKG=./test/search/swarm RUN=^TestSwarm$$"},
-		"redis":      {install + "redis-server", "make redis"},
-		"container":  {install + "docker-compose", "dockerd", "make container"},
+		"lint":        {"make lint"},
+		"tests":       {"make test"},
+		"race-node-2": {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG="},
+		"race-swarm":  {install + "gcc libc6-dev", "make race SEED=1 MODULES= PKG=./test/search/swarm RUN=^TestSwarm$$"},
+		"redis":       {install + "redis-server", "make redis"},
+		"container":   {install + "docker-compose", "dockerd", "make container"},
 	} {
 		t.Run(section, func(t *testing.T) {
 			t.Parallel()
@@ -180,7 +180,7 @@ func TestScriptGivesEachPackageToTheRaceDetectorOnce(t *testing.T) {
 	m.stubTools("none")
 	m.stub("go", `printf '%s\n' m/segue/test/a `+strings.Join(want, " "))
 
-	output, _ := m.run("bash", ".ci/run", "race-node", "race-subsystems", "race-internal", "race-others")
+	output, _ := m.run("bash", ".ci/run", "race-node-1", "race-subsystems", "race-internal", "race-others")
 
 	got := regexp.MustCompile(`m/\S+`).FindAllString(strings.Join(m.called("make race"), " "), -1)
 	slices.Sort(got)
