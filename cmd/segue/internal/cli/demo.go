@@ -234,7 +234,13 @@ func (a *app) demoText(r *demo.Report) string {
 	}
 
 	s.Line("Releases", "%s -> %s -> %s -> %s, %d and %d nodes%s", r.From, r.To, r.From, r.To, r.Nodes.Old, r.Nodes.New, killed)
-	s.Line("Processes", "%s, %s", phrase.Count(uint64(max(r.Processes, 0))), render.Bytes(r.Bytes))
+
+	processes := phrase.Count(uint64(max(r.Processes, 0)))
+	if r.Bytes > 0 { // a sole node's successor is already its mirror, so their rollout sends no record
+		processes += ", " + render.Bytes(r.Bytes)
+	}
+
+	s.Line("Processes", "%s", processes)
 	addOutcomes(&s, r)
 	s.Line("Pauses", "p50 %s  p99 %s  p99.9 %s  max %s",
 		phrase.Millis(r.PauseMS.P50), phrase.Millis(r.PauseMS.P99), phrase.Millis(r.PauseMS.P999),
