@@ -19,7 +19,7 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	for section, want := range map[string][]string{
 		"lint":        {"make lint"},
 		"tests":       {"make test"},
-		"race-node-2": {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG="},
+		"race-node-2": {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG= SKIP=^Test[A-N]"},
 		"race-swarm":  {install + "gcc libc6-dev", "make race SEED=1 MODULES= PKG=./test/search/swarm RUN=^TestSwarm$$"},
 		"redis":       {install + "redis-server", "make redis"},
 		"container":   {install + "docker-compose", "dockerd", "make container"},

@@ -167,7 +167,7 @@ func (s *prodSite) deployCrashingRelease() {
 	old := s.Nodes()
 	next := s.deploy("1.1.0", 0)
 
-	if !s.configs[next[0]].AutoRollout || s.release != "" {
+	if cfg := s.configs[next[0]]; cfg.Volatile || cfg.NoAutoRollout || s.release != "" {
 		s.WaitReady(next...)
 		s.MustStop(old...)
 	}
