@@ -83,7 +83,8 @@
 // # Limitations
 //
 // By default, each write is synced to disk and mirrored before its reply. If protection is turned off, or if
-// every disk with a copy is lost, processes can be lost. The loss is reported, and calls to them fail until an operator accepts it or [WhenLost] lets them restart. A handler that
+// every disk with a copy is lost, processes can be lost. The loss is reported, and calls
+// to them fail until an operator accepts it or [WhenLost] lets them restart. A handler that
 // panics poisons its process, unless it is durable, has a mirror or its kind has [Snapshots]; a
 // query that panics fails only that call. A handler that crashes the program may crash
 // further nodes, because its message is retried: Segue gives up after two crashes, or after five

@@ -101,7 +101,7 @@ func (n *Node) logVolatility() {
 		lost = "a crash of all nodes"
 	}
 
-	n.log.Info("this node is volatile: " + lost + " loses the kinds that are not durable, and a crash of one those without a mirror")
+	n.log.Info("this node is volatile; its crash loses the state that is neither durable nor mirrored", "mirrored_state_lost_by", lost)
 }
 
 // protection describes how the settings protect the state, for a forecast of losses.

@@ -103,7 +103,7 @@ func (a *app) adviseOnBackups(all *admin.KeptBackups) {
 	}
 
 	if all.Status == nil {
-		a.Notef("the cluster takes no backups by itself; start its nodes with a data directory, and without --volatile or --backup-keep off")
+		a.Notef("the cluster takes no backups by itself; its nodes need a data directory, and neither --volatile nor --backup-keep off")
 	} else if all.Status.Failure != "" {
 		a.Notef("the latest backup failed: %s", all.Status.Failure)
 	}
