@@ -24,7 +24,8 @@ func withDefaults(p plan, pinned []uint64) plan {
 	p.Defaults, p.Grows = true, chance(r, 50) && p.Nodes >= 3
 
 	// The nodes are not told these. They are what the checks expect of the defaults.
-	p.Level, p.Mirrors, p.MirrorAll, p.Checkpoint = node.DurabilitySync, true, true, true
+	p.Level, p.Mirrors = node.DurabilitySync, true
+	p.MirrorAll, p.Checkpoint = true, true
 	p.Backups = backupSettings{Keep: node.DefaultBackupKeep}
 
 	if !p.Strict { // TestSickMachine chooses these itself
