@@ -43,14 +43,17 @@ func find(t *testing.T, parent string, u datadir.User, want string) *datadir.Dir
 func crashed(t *testing.T, hosts ...string) string {
 	t.Helper()
 
-	parent := t.TempDir()
+	parent, running := t.TempDir(), make([]*datadir.Dir, len(hosts))
 
 	for i, host := range hosts {
 		d := find(t, parent, user(host), fmt.Sprint(i+1))
 		must(t, d.Occupy())
 		must(t, os.Chtimes(filepath.Join(d.Path, "claim.json"), time.Time{}, time.Unix(int64(1000+i), 0)))
+		running[i] = d
+	}
 
-		defer d.Close()
+	for _, d := range running {
+		must(t, d.Close())
 	}
 
 	return parent

@@ -100,16 +100,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 
 	c.Cluster.Table(func(t *ownership.Table) {
 		index, lossy = t.Index, len(t.Unaccepted())
-
-		if t.HasSoleHost() {
-			should = nil
-		}
-
-		for _, shard := range should {
-			if t.Shards[shard].Mirror.Session == 0 {
-				alone++
-			}
-		}
+		alone = countUnmirrored(t, should)
 
 		for id, s := range t.All() {
 			switch {
@@ -222,4 +213,19 @@ func WaitingGauge(ob *outbox.Service) prometheus.Collector {
 
 		return n
 	})
+}
+
+// countUnmirrored counts the shards that lack a mirror, of those that should have one. A sole host needs none.
+func countUnmirrored(t *ownership.Table, should []segue.ShardID) (count int) {
+	if t.HasSoleHost() {
+		return 0
+	}
+
+	for _, shard := range should {
+		if t.Shards[shard].Mirror.Session == 0 {
+			count++
+		}
+	}
+
+	return count
 }
