@@ -17,12 +17,12 @@ func TestScriptProvidesOnlyWhatASectionNeeds(t *testing.T) {
 	const install = "apt-get install -y --no-remove --no-install-recommends "
 
 	for section, want := range map[string][]string{
-		"lint":        {"make lint"},
-		"tests":       {"make test"},
-		"race-node-2": {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG= SKIP=^Test[A-N]"},
-		"race-swarm":  {install + "gcc libc6-dev", "make race SEED=1 MODULES= PKG=./test/search/swarm RUN=^TestSwarm$$"},
-		"redis":       {install + "redis-server", "make redis"},
-		"container":   {install + "docker-compose", "dockerd", "make container"},
+		"lint":         {"make lint"},
+		"tests":        {"make test"},
+		"race-node-2":  {install + "gcc libc6-dev", "make race SEED=1 RACE_TAGS= MODULES= PKG= SKIP=^Test[A-N]"},
+		"race-swarm-1": {install + "gcc libc6-dev", "make race SEED=1 MODULES= PKG=./test/search/swarm RUN=^TestSwarm$$/[13579]$$"},
+		"redis":        {install + "redis-server", "make redis"},
+		"container":    {install + "docker-compose", "dockerd", "make container"},
 	} {
 		t.Run(section, func(t *testing.T) {
 			t.Parallel()
