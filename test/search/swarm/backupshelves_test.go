@@ -87,6 +87,10 @@ func (w *world) measureVolume(m *machine, r *run) func(string) (free, total int6
 			return 0, 0
 		}
 
+		if filepath.Base(root) != "backups" { // a check before a rollout measures the data directory
+			return volumeBytes - m.filled.Load(), volumeBytes
+		}
+
 		complete, partial := filesIn(root)
 		added := w.shelves.note(w.journal, m, dir, complete)
 
