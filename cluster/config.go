@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
+	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -40,6 +41,8 @@ const (
 type Config struct {
 	// Name of this node. Required.
 	Name segue.NodeName
+	// Claim identifies the node's build. If the cluster knows that as another release, [Cluster.Run] returns a [RebuiltError]. Optional.
+	Claim builds.Claim
 	// Keys are the cluster's keys, which also carry its name. Required.
 	Keys *identity.Keys
 	// Accept lists additional keys that peers may use during a cookie rotation. Optional.

@@ -44,6 +44,7 @@ const (
 	codeJoining                        // leader: record that the sender is writing its Join to a slow disk
 	codeMissing                        // any node: report how long gossip has missed a node
 	codeConnects                       // a voter: report whether it can connect to a quorum without the sender
+	codeClaim                          // leader: name the release of the sender's build
 
 	codeEnd // follows the last opcode, and is never sent
 )
@@ -85,6 +86,7 @@ func (c *Cluster) controlHandlers() map[opcode]handler {
 		opJoining.handledBy(c.serveJoining),
 		opMissing.handledBy(c.serveMissing),
 		opConnects.handledBy(c.serveConnects),
+		opClaim.handledBy(c.serveClaim),
 	} {
 		byCode[h.code] = h
 	}

@@ -36,6 +36,7 @@ type joiner struct {
 	admitted chan struct{} // receives a value when a leader has accepted the request
 	retry    chan struct{} // ends the pause between two attempts
 
+	claimed  bool      // the cluster has confirmed the node's release, or the node makes no claim
 	declared bool      // the leader has the note [notes.Automatic]
 	ledUntil time.Time // when the search for a leader began to fail; zero if it has not
 
@@ -53,7 +54,7 @@ type joiner struct {
 
 func newJoiner(c *Cluster) *joiner {
 	return &joiner{
-		c: c, cfg: &c.cfg, id: c.id, gossip: c.gossip, raft: c.raft,
+		c: c, cfg: &c.cfg, id: c.id, gossip: c.gossip, raft: c.raft, claimed: c.cfg.Claim.Build.ID == "",
 		admitted: make(chan struct{}, 1), retry: make(chan struct{}, 1), why: errNotRun,
 	}
 }
@@ -69,6 +70,8 @@ func (j *joiner) enter(ctx context.Context) error {
 		err := j.tryEnter(ctx)
 		j.wait(ctx, err)
 
+		_, rebuilt := errors.AsType[*RebuiltError](err)
+
 		switch {
 		case err == nil:
 			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.c.Inc()))
@@ -77,7 +80,7 @@ func (j *joiner) enter(ctx context.Context) error {
 
 			return nil
 		case errors.Is(err, segue.ErrDuplicateName), errors.Is(err, segue.ErrFenced), errors.Is(err, segue.ErrUnsupported),
-			errors.Is(err, errElsewhere):
+			errors.Is(err, errElsewhere), rebuilt:
 			return err
 		}
 
@@ -256,16 +259,10 @@ func (j *joiner) join(ctx context.Context) error {
 		}
 	}
 
-	if err := j.reportOwnCheckpoint(ask, leader); err != nil {
-		return fmt.Errorf("join: %w", err)
-	}
-
-	if err := j.compareClocks(ask, leader); err != nil {
-		return fmt.Errorf("join: %w", err)
-	}
-
-	if err := j.declareAutomatic(ask, leader); err != nil {
-		return fmt.Errorf("join: %w", err)
+	for _, step := range [...]func(context.Context, segue.NodeID) error{j.reportOwnCheckpoint, j.compareClocks, j.claimName, j.declareAutomatic} {
+		if err := step(ask, leader); err != nil {
+			return fmt.Errorf("join: %w", err)
+		}
 	}
 
 	req := ownership.Join{
@@ -303,6 +300,10 @@ func (j *joiner) join(ctx context.Context) error {
 
 	if err := j.raiseLevel(ask); err != nil {
 		return fmt.Errorf("join: raise the command level: %w", err)
+	}
+
+	if err := j.completeClaim(ask); err != nil {
+		return fmt.Errorf("join: %w", err)
 	}
 
 	return j.c.becomeMember(inc)

@@ -12,7 +12,7 @@ const unversioned = "0.0.0-devel"
 // commit's time and hash. Uncommitted changes add "+dirty".
 //
 // Without that data, as under "go run", in a Git worktree or in an image built without the .git directory, it
-// returns "0.0.0-devel". All such builds count as one release, so no rollout runs between them. Deploying such a
+// returns "0.0.0-devel". A node then adds an ID of its build to that name. Deploying such a
 // build, or one from a shallow clone without tags, does not count as a rollback, although its version may be lower
 // than the running one.
 func BuildRelease() string {

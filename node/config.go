@@ -301,6 +301,8 @@ type Config struct {
 
 	stateHome string // holds the default data directories; "" if the node has none
 
+	rebuiltAs string // the release that the cluster has named for this build
+
 	helmRelease string // "NAMESPACE/RELEASE" if the Helm chart runs the node
 
 	legacyCluster string // Cluster as Segue 0.1.0 read it from YAML (007 as 7), if that differs

@@ -106,9 +106,15 @@ func (n *Node) guardFormation() error {
 	return n.dir.MayForm(len(n.cfg.Join) > 0)
 }
 
-// occupyDataDir marks a default directory as the one to resume, once its node has joined.
+// occupyDataDir stores the node's release once it has joined, and marks a default directory as the one to resume.
 func (n *Node) occupyDataDir(ctx context.Context) {
-	if n.dir == nil || n.core.Lifecycle.Wait(ctx) != nil {
+	if n.core.Lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	n.rememberRelease(ctx, n.name.Release)
+
+	if n.dir == nil {
 		return
 	}
 

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/text/logqueue"
 )
 
@@ -34,7 +35,8 @@ type Service struct {
 	StateLock string
 	// Routes registers the service's own HTTP handlers. They are served at the address in the
 	// variable HTTP_ADDR, by default 127.0.0.1:8080. If the gateway occupies that default, as under the Helm chart,
-	// it is port 7952 of the gateway's host instead. The gateway's token and TLS do not apply. Default: no such server.
+	// it is port 7952 of the gateway's host instead. The gateway's token and TLS do not apply. If the cluster knows another build
+	// of the Release, the first node ends before it joins, and Routes is called again for the next. Default: no such server.
 	Routes func(n *Node, mux *http.ServeMux)
 	// ChangedRoutes is [Config.ChangedRoutes].
 	ChangedRoutes map[string]string
@@ -84,6 +86,20 @@ func (s *Service) run(args []string) (err error) {
 	ctx, stop := Signals(context.Background()) //nolint:forbidigo // Main acts as the program's main function
 	defer stop()
 
+	for {
+		err := s.serve(ctx, cfg)
+
+		rebuilt, ok := errors.AsType[*cluster.RebuiltError](err)
+		if !ok || rebuilt.Release == cfg.rebuiltAs || ctx.Err() != nil {
+			return err
+		}
+
+		cfg.rebuiltAs = rebuilt.Release
+	}
+}
+
+// serve runs one node.
+func (s *Service) serve(ctx context.Context, cfg Config) error {
 	n, err := New(cfg)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/text/logqueue"
 	"github.com/segue-cluster/segue/internal/text/releasename"
@@ -44,6 +45,8 @@ type Node struct {
 	cfg  Config
 	log  *slog.Logger
 	name segue.NodeName
+
+	claim builds.Claim // zero if the name alone makes the release
 
 	logQueues []*logqueue.Queue // the queues between log and its output
 
@@ -93,7 +96,7 @@ func New(cfg Config) (*Node, error) {
 	n.name = segue.NodeName{App: cfg.App, Release: cfg.Release, Host: hostPart(&cfg)}
 	n.connLimiter = httpapi.NewLobby(httpapi.OpenFiles(), n.log)
 
-	for _, step := range [...]func() error{n.findDataDir, n.inherit, n.listen, n.open} {
+	for _, step := range [...]func() error{n.findDataDir, n.nameRelease, n.inherit, n.listen, n.open} {
 		if err := step(); err != nil {
 			n.http.close()
 			n.closeSockets()

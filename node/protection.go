@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 )
@@ -113,7 +112,6 @@ func (c Config) protection() forecast.Protection {
 		SharedStore: policy.Storage == ownership.StorageShared,
 		AsyncBound:  policy.Bound,
 		AutoRollout: c.AutoRollout,
-		Unversioned: releasename.Version(c.Release) == unversioned,
 		Backups:     c.backupPolicy().Keep > 0,
 		Bakes:       c.Rollout.Bake != NoBake,
 	}

@@ -44,7 +44,10 @@ var errRan = errors.New("node: Run or Close was already called; create a new nod
 // shutdown loses state or has to leave it in Config.DataDir, it returns an error.
 //
 // It also returns an error after a fatal failure: the node's name is taken, its disk or a listener failed, or the
-// cluster fenced it. Handlers that are still running at the end are abandoned. The error names them, unless their
+// cluster fenced it. A build whose [Config].Release belongs to another build may end before it joins, and is a release of
+// its own at its next start on the same data directory.
+//
+// Handlers that are still running at the end are abandoned. The error names them, unless their
 // processes were restored to the state before the stuck turn and have continued. Run may be called only once.
 // After it returns, calls to processes fail with [segue.ErrStopping].
 //
@@ -79,7 +82,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.leave = leaveFunc(ctx)
 	n.stopMu.Unlock()
 
-	return n.run(ctx)
+	return n.prepareRestart(ctx, n.run(ctx))
 }
 
 func (n *Node) run(ctx context.Context) error {

@@ -123,6 +123,9 @@ func samples() []sample {
 		sampleOf("roster", "roster", notes.Roster, []string{"shop_1.0.0@node1", "shop_1.0.1@node2"}),
 		sampleOf("webhook", "webhook", notes.Webhook, notes.WebhookCursor{Node: sender, Inc: 15, Done: 23, Sending: 34}).after(0, "webhook", 3),
 		sampleOf("build", "build", notes.Build, notes.NewBuildID([8]byte{0x4e, 0x60, 0xc6, 0x8f, 0xfe, 0x32, 0x6d, 0xd0}, "2.0.0")).after(0, "build", 1),
+		sampleOf("builds", "builds", notes.Builds, []notes.Built{
+			{Release: "1.0.0+cfg.build-3f2a9c", Given: "1.0.0", Commit: "8e6fef1a0b2c", IDs: map[string]string{"linux/arm64": "5d41402abc4b"}},
+		}),
 		sampleOf("store", "store", notes.StoreAdopter, 6),
 		sampleOf("origin_empty", "store-origin", notes.StoreOrigin, admin.StoreOrigin{Empty: true, Formed: formed}),
 		sampleOf("origin_resumed", "store-origin", notes.StoreOrigin, admin.StoreOrigin{Formed: formed.Add(13 * time.Second).In(time.FixedZone("", 3600))}),

@@ -34,6 +34,14 @@ type Verdict struct {
 	Interruptions int `json:"interruptions,omitempty"`
 }
 
+// Built lists the builds that run as one release.
+type Built struct {
+	Release string            `json:"release"`
+	Given   string            `json:"given"` // the name that their program and its settings give
+	Commit  string            `json:"commit,omitempty"`
+	IDs     map[string]string `json:"ids"` // by platform
+}
+
 // JoinedOnTrial reports whether a member with automatic rollouts joined after the bake of a rollout, in its extended trial. The
 // table has no index for the end of the bake, but keeps the notes in the order in which they were written.
 func JoinedOnTrial(t *ownership.Table, m *ownership.Member, revision segue.Revision) bool {

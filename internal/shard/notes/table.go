@@ -84,6 +84,10 @@ var (
 	Build = single(declare(
 		Spec{Key: "build", Owner: "coldstart", Versioning: EveryChange, Eviction: Never}, buildCodec()))
 
+	// Builds holds the builds of recent releases, the latest last.
+	Builds = single(declare(
+		Spec{Key: "builds", Owner: "cluster", Versioning: EveryChange, Eviction: Never}, jsonCodec[[]Built]()))
+
 	// StoreAdopter holds the incarnation that marked the shared store as this cluster's, by writing a key to it.
 	// Other nodes look for that key to verify that they use the same store.
 	StoreAdopter = single(declare[segue.Incarnation](

@@ -25,6 +25,8 @@ type Host struct {
 	SyncTime atomic.Int64
 	// Space returns the free and total bytes of the volume with a path, for the nodes that start on this host afterwards. It is optional.
 	Space func(path string) (free, total int64)
+	// Build and Platform identify the program of the nodes that start on this host afterwards. They are optional.
+	Build, Platform string
 
 	net  *Network
 	addr netip.Addr

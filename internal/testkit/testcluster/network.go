@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/runqueue"
+	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
@@ -68,8 +69,12 @@ func (c *Cluster) Isolated(n *Node) bool { return slices.Contains(c.isolated, n.
 type link struct {
 	host  *memnet.Host
 	space func(path string) (free, total int64) // may be nil
+	build builds.Build
 	down  atomic.Bool
 }
+
+// Build implements [builds.Simulated].
+func (l *link) Build() builds.Build { return l.build }
 
 // Space simulates the measurement of the volume that holds a node's backups. Zeros mean that its size is unknown.
 func (l *link) Space(path string) (free, total int64) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/internal/text/input"
 	"github.com/segue-cluster/segue/node"
@@ -54,7 +55,7 @@ func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, erro
 	n := &Node{done: make(chan struct{})}
 
 	if o.Host != nil {
-		n.link = &link{host: o.Host, space: o.Host.Space}
+		n.link = &link{host: o.Host, space: o.Host.Space, build: builds.Build{ID: o.Host.Build, Platform: o.Host.Platform}}
 
 		if machine, ok := cfg.Network.(WithLocks); ok {
 			cfg.Network = WithLocks{link: n.link, Locks: machine.Locks}

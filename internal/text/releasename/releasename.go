@@ -41,6 +41,13 @@ func Join(version, revision string) string {
 	return version + "+" + marker + revision
 }
 
+// Rebuilt returns the name of a build whose given name belongs to another build. Its ID takes the place of a revision.
+func Rebuilt(given, id string) string {
+	sum := sha256.Sum256([]byte(given + " " + id))
+
+	return Join(Version(given), "build-"+hex.EncodeToString(sum[:3]))
+}
+
 // Version returns a release's name without its revision.
 func Version(release string) string {
 	if m := revised.FindStringSubmatch(release); m != nil {

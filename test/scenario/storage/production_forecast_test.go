@@ -103,20 +103,6 @@ func TestRestartedClusterIsHealthyOnlyWithMirrors(t *testing.T) {
 	})
 }
 
-// Without a version, the forecast for a bad release is unknown: the next build gets a rollout only if it has another
-// configuration revision, which no node can know in advance.
-func TestRevisionDoesNotReplaceAVersion(t *testing.T) {
-	t.Parallel()
-
-	synctest.Test(t, func(t *testing.T) {
-		s := open(t, setup{machines: "abc", flags: memoryFlags + " --config-revision blue", release: "0.0.0-devel"})
-
-		if got := s.predict(admin.BadRelease); got != admin.LosesUnknown {
-			t.Errorf("prediction = %s, want %s", got, admin.LosesUnknown)
-		}
-	})
-}
-
 // predict returns the prediction for the first kind.
 func (s *prodSite) predict(scenario admin.Scenario) admin.Exposure {
 	f, err := s.Node(0).Admin().Forecast(s.t.Context())
@@ -167,11 +153,11 @@ func (s *prodSite) deployCrashingRelease() {
 	old := s.Nodes()
 	next := s.deploy("1.1.0", 0)
 
-	if cfg := s.configs[next[0]]; cfg.Volatile || cfg.NoAutoRollout || s.release != "" {
+	if cfg := s.configs[next[0]]; cfg.Volatile || cfg.NoAutoRollout {
 		s.WaitReady(next...)
 		s.MustStop(old...)
 	}
 
-	s.awaitShards(s.configs[next[0]].Release)
+	s.awaitShards(next[0].Name().Release)
 	s.crash(next...)
 }

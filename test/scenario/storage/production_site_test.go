@@ -123,6 +123,7 @@ func (s *prodSite) deploy(release string, expect int) (nodes []*testcluster.Node
 		cfg.Release, cfg.Expect = cmp.Or(s.release, release), expect
 		cfg.Name, cfg.Machine = fmt.Sprint("node", i, "-", release), string(machine)
 		cfg.Logger = nil
+		s.Host(cfg.Name).Build = release
 
 		for name, options := range s.kinds {
 			cfg.Kinds = append(cfg.Kinds, newKind(name, options...))

@@ -40,6 +40,7 @@ func (s Starter) Start(ctx context.Context, r admin.StartRequest) (admin.Rollout
 
 			return automatic, nil
 		case again && (!automatic.Phase.Ended() || automatic.Aborted): // an earlier attempt may have aborted it
+			r.To = automatic.To // its version alone may be the name of the release that it replaces
 			r.Supersede = r.Supersede || !automatic.Phase.Ended()
 			ro, err = s.Begin(ctx, r)
 		}

@@ -17,7 +17,6 @@ type Protection struct {
 	StoreBehind bool            `msgpack:"l"` // the store has lost writes, which the node is repeating
 	AsyncBound  time.Duration   `msgpack:"t"`
 	AutoRollout bool            `msgpack:"a"`
-	Unversioned bool            `msgpack:"u"` // the next build will have the same version
 	Bakes       bool            `msgpack:"b"`
 	Backups     bool            `msgpack:"r,omitempty"` // it takes a backup before each rollout
 	NeedMirror  []segue.ShardID `msgpack:"m"`           // owned shards that should have a mirror

@@ -8,7 +8,6 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
 // Predict returns the worst result of each scenario, for each kind that a node has reported. It assumes that a kind
@@ -192,8 +191,6 @@ func (p *placed) badRelease() result {
 // crashingRelease returns the result of a release whose nodes all crash. It ignores the kind's mirrors, which move to the
 // new release and crash with it.
 func (p *placed) crashingRelease() result {
-	const setVersion = "set Release, or build in a Git clone"
-
 	// Replacing the crashing pods deletes their directories. Without the owner's, the state is gone; without the voters', the quorum.
 	gone := unknown("the voters' ephemeral data directories are deleted with the crashing pods", lastingVolume)
 	if p.Owner.Ephemeral {
@@ -205,12 +202,8 @@ func (p *placed) crashingRelease() result {
 	switch settings := p.Owner.Protection; {
 	case !settings.AutoRollout:
 		return either(lost("without a rollout, the old nodes keep no copy", "--auto-rollout"), stored)
-	case settings.Unversioned && releasename.Version(p.Owner.Release) == p.Owner.Release:
-		return either(lost("builds without a version get no rollout", setVersion), stored)
 	case !settings.Bakes:
 		return either(lost("without a bake, the old nodes keep no copy", "--rollout-bake 1m"), stored)
-	case settings.Unversioned:
-		return either(unknown("builds without a version get a rollout only if --config-revision changes", setVersion), stored)
 	}
 
 	return result{loses: admin.LosesNothing, why: "if it crashes on trial"}

@@ -127,6 +127,6 @@ func TestForecastWireFormat(t *testing.T) {
 	wiretest.Message(t, "protection", &forecast.Protection{
 		Kinds:   map[string]forecast.Kind{"cart": {Durability: handoff.Sync, DurabilitySet: true, Mirrored: true, MirrorsSet: true}},
 		DataDir: true, SharedStore: true, StoreBehind: true, AsyncBound: time.Second, AutoRollout: true, Bakes: true,
-		NeedMirror: []segue.ShardID{3}, Unversioned: true,
+		NeedMirror: []segue.ShardID{3},
 	})
 }
