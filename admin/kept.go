@@ -110,6 +110,16 @@ func (c *Client) Backups(ctx context.Context) (KeptBackups, error) {
 	return fetch[KeptBackups](ctx, c, http.MethodGet, "/v1/backups", nil)
 }
 
+// A SkippedBackup is the result of [Client.SkipBackup].
+type SkippedBackup struct {
+	Until time.Time `json:"until"` // a rollout or restore that starts later gets its backup
+}
+
+// SkipBackup lets the next rollout or restore go ahead without its backup, if it starts within 10 minutes.
+func (c *Client) SkipBackup(ctx context.Context) (SkippedBackup, error) {
+	return fetch[SkippedBackup](ctx, c, http.MethodPost, "/v1/backups/skip", nil)
+}
+
 // SavedProcess returns a process as a kept backup has it. The error matches [segue.ErrNotFound] if the backup lacks it.
 func (c *Client) SavedProcess(ctx context.Context, r SavedProcessRequest) (SavedProcess, error) {
 	return await[SavedProcess](ctx, c, "/v1/backups/show", r, nil)

@@ -73,7 +73,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The cluster failed to take a backup, so the writes of a bad release may be impossible to undo."
+          summary: "The cluster failed to take a backup, so rollouts and restores may have to wait."
           action: "segue backups gives the cause; see docs/runbooks/cluster.md#a-backup-failed"
       - alert: SegueBackupOverdue
         expr: max by (job) (segue_backup_age_seconds and segue_backup_overdue == 1)

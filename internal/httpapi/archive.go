@@ -23,6 +23,8 @@ type Archive interface {
 	Diff(ctx context.Context, r *admin.DiffRequest, say func(string)) (admin.Diff, error)
 	// Restore restores processes of a backup.
 	Restore(ctx context.Context, r *admin.KeptRestoreRequest, say func(string)) (admin.Restore, error)
+	// Skip lets the next rollout or restore go ahead without its backup.
+	Skip(ctx context.Context) (admin.SkippedBackup, error)
 }
 
 // maxSelectionBody limits a request that may list thousands of keys, in bytes.
@@ -36,6 +38,7 @@ func (a *adminHandler) archiveRoutes() []route {
 		archiveRoute(a, "/v1/backups/show", "showSavedProcess", "A process as a kept backup has it"+lines, Archive.Show),
 		archiveRoute(a, "/v1/backups/diff", "diffBackup", "Compare a kept backup with the running processes"+lines, Archive.Diff),
 		archiveRoute(a, "/v1/backups/restore", "restoreKept", "Restore processes of a kept backup"+lines, Archive.Restore),
+		changeRoute(a, "/v1/backups/skip", "skipBackup", "Let the next rollout or restore go ahead without its backup", a.skipBackup),
 	}
 
 	for i := 0; i < len(routes) && a.o.Archive == nil; i++ {
@@ -54,6 +57,10 @@ func (a *adminHandler) keptBackups(r *http.Request) (admin.KeptBackups, error) {
 	all.Backups = list(all.Backups)
 
 	return all, nil
+}
+
+func (a *adminHandler) skipBackup(ctx context.Context, _ *inbox[none]) (admin.SkippedBackup, error) {
+	return a.o.Archive.Skip(ctx)
 }
 
 // An archiveLine is a line of the response to a long operation. One field is set.
@@ -89,10 +96,6 @@ func archiveRoute[Req, Resp any](
 			reporting(r.Context(), func(text string) { send(&archiveLine[Resp]{Progress: text}) }, func(say func(string)) {
 				result, err = run(a.o.Archive, r.Context(), &req, say)
 			})
-		}
-
-		if s.w != nil {
-			noteBegun(r)
 		}
 
 		a.note(r, err)

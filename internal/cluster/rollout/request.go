@@ -26,6 +26,7 @@ type Request struct {
 	Pace      ownership.Pace
 	Gates     []string // in the syntax of package gate, at most [ownership.MaxGates]
 	StageTime int64    // wait between stages, in milliseconds, or [ownership.StageHold]; 0: none
+	Urgent    bool     // the source release has crashed or hangs, so the rollout waits for no backup
 
 	// Auto is zero unless the target's nodes drive the rollout. ID is then its RequestID.
 	Auto ownership.Automatic

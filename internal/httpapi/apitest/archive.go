@@ -26,6 +26,11 @@ func (b OneBackup) List(context.Context) admin.KeptBackups {
 	}
 }
 
+// Skip implements [httpapi.Archive].
+func (b OneBackup) Skip(context.Context) (admin.SkippedBackup, error) {
+	return admin.SkippedBackup{Until: b.kept().Started}, nil
+}
+
 // Show implements [httpapi.Archive].
 func (b OneBackup) Show(_ context.Context, r *admin.SavedProcessRequest, _ func(string)) (admin.SavedProcess, error) {
 	return admin.SavedProcess{

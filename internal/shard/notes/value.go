@@ -57,11 +57,20 @@ type BackupOutcome struct {
 	To      string         `json:"to,omitempty"`      // the release of that rollout
 	At      int64          `json:"at"`                // Unix milliseconds
 	Failure string         `json:"failure,omitempty"`
+	Down    bool           `json:"down,omitempty"`    // it failed because processes were not served
 	Repeats int            `json:"repeats,omitempty"` // how many scheduled backups have failed since the first failure
 
 	Restore UnfinishedRestore `json:"restore,omitzero"`
 	// Interrupted is the last restore that was unfinished when another began. That one may not have completed it.
 	Interrupted UnfinishedRestore `json:"interrupted,omitzero"`
+
+	Skip BackupSkip `json:"skip,omitzero"`
+}
+
+// A BackupSkip is an operator's consent that the next rollout or restore gets no backup.
+type BackupSkip struct {
+	Rollout segue.Revision `json:"rollout"` // the next revision at that time
+	Until   int64          `json:"until"`   // Unix milliseconds
 }
 
 // An UnfinishedRestore has passed its backup and may have replaced processes, but has not succeeded.

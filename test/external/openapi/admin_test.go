@@ -80,6 +80,7 @@ func samples() map[string]sample {
 		"planRollout":        {body: `{"to": "1.0.1", "stages": [50, 100]}`},
 		"rehearse":           {body: `{"to": "1.0.1"}`},
 		"allowRelease":       {body: `{"release": "1.0.1"}`},
+		"skipBackup":         {},
 		"revokeRelease":      {body: `{"release": "1.0.1"}`},
 		"startRollout":       {body: `{"to": "1.0.1"}`, prepare: func(c *apitest.Cluster) { c.Rollouts = nil }},
 		"undoRollout":        {prepare: phase(admin.Completed)},

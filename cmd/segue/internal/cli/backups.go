@@ -35,9 +35,29 @@ func newBackups(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.AddCommand(newBackupsDiff(a), newBackupsShow(a))
+	cmd.AddCommand(newBackupsDiff(a), newBackupsShow(a), newBackupsSkip(a))
 
 	return cmd
+}
+
+func newBackupsSkip(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "skip",
+		Short: "Let the next rollout or restore go ahead without its backup",
+		Long: "Let the next rollout or restore go ahead without its backup, if it starts within 10 minutes. A rollout that is waiting\n" +
+			"starts at once, with its gates. No backup of its own can then undo what it writes.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
+				skipped, err := retry(ctx, a, c.SkipBackup)
+				if err != nil {
+					return err
+				}
+
+				return a.Print(skipped, func() string { return "the next rollout or restore within 10 minutes gets no backup\n" })
+			})
+		},
+	}
 }
 
 func (a *app) backupTable(backups []admin.KeptBackup) string {

@@ -38,6 +38,12 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 		return err
 	}
 
+	if req.Undoes == 0 && !req.Urgent {
+		if err := b.Archive.Awaited(b.nextRevision(), req.To); err != nil {
+			return err
+		}
+	}
+
 	if err := b.Preflight.Check(ctx, req.To); err != nil {
 		return err
 	}

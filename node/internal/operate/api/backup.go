@@ -10,8 +10,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/job"
 )
 
-// backUpBefore waits for the backup before a rollout. It returns why there is none, which does not keep the rollout from starting.
-func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to string) (failure string, _ error) {
+// backUpBefore waits for the backup before a rollout. If the rollout may start without one, missing says why there is none.
+func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to string, urgent bool) (missing string, _ error) {
+	if urgent { // it does not wait for the job of an earlier request either
+		return b.Archive.Forgo(ctx, revision, to), nil
+	}
+
 	key := backupKey(revision, to)
 
 	return awaitChecks(ctx, b.Jobs, &b.backups, key, func(ctx context.Context) (string, error) {
@@ -22,12 +26,12 @@ func (b *Backend) backUpBefore(ctx context.Context, revision segue.Revision, to 
 
 		defer job.Step(ctx, func(context.Context) string { return fmt.Sprintf("backed up %d processes", copied.Load()) })()
 
-		failure := b.Archive.BeforeRollout(ctx, revision, to, copied.Store)
+		missing, err := b.Archive.BeforeRollout(ctx, revision, to, copied.Store)
 		if ctx.Err() != nil {
 			return "", fmt.Errorf("the backup before the rollout was interrupted: %w", segue.ErrRetry)
 		}
 
-		return failure, nil
+		return missing, err
 	})
 }
 
@@ -49,11 +53,15 @@ func (b *Backend) withBackup(ctx context.Context, to string, rehearse func() (ad
 
 func backupKey(revision segue.Revision, to string) string { return fmt.Sprint(revision, " ", to) }
 
-// awaitRunningBackup waits for the backup before a rollout to a release, if an earlier request has begun it.
-func (b *Backend) awaitRunningBackup(ctx context.Context, to string) (err error) {
-	if key, next := b.backingUp.Load(), b.nextRevision(); key != nil && *key == backupKey(next, to) {
-		_, err = b.backUpBefore(ctx, next, to) // the start finds its outcome in the Raft log
+// awaitEarlierBackup waits for the backup before a rollout to a release, if an earlier request has begun it. It also returns an error
+// while the failure of that backup holds the rollout up.
+func (b *Backend) awaitEarlierBackup(ctx context.Context, to string) error {
+	next := b.nextRevision()
+	if key := b.backingUp.Load(); key == nil || *key != backupKey(next, to) {
+		return b.Archive.Awaited(next, to)
 	}
+
+	_, err := b.backUpBefore(ctx, next, to, false) // the start finds its outcome in the Raft log
 
 	return err
 }

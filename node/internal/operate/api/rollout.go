@@ -159,7 +159,7 @@ func (b *Backend) startRequested(ctx context.Context, r admin.StartRequest) (ro 
 // startPrepared starts a rollout whose gates [gates.Evaluator.Prepare] has already checked and encrypted.
 func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
 	// Each repetition of the request would otherwise scan all processes again.
-	if err := b.awaitRunningBackup(ctx, r.To); err != nil {
+	if err := b.awaitEarlierBackup(ctx, r.To); err != nil {
 		return admin.Rollout{}, err
 	}
 
@@ -256,7 +256,7 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 	}
 
 	if err == nil && known == 0 && failure == "" && req.Undoes == 0 { // an undo is urgent, and its release is known to work
-		noBackup, err = b.backUpBefore(ctx, next, req.To)
+		noBackup, err = b.backUpBefore(ctx, next, req.To, req.Urgent)
 	}
 
 	if err == nil && known == 0 && failure == "" {

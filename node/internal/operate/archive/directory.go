@@ -25,7 +25,7 @@ const (
 	// After a failed write, a node reports no room for troubleLasts, so that another one takes its place.
 	troubleLasts = time.Minute
 	// A backup that an operator has read does not expire for pinLasts. A restore reads it again after its own backup.
-	pinLasts = 2*waitLimit + time.Minute
+	pinLasts = 11 * time.Minute
 )
 
 // A backup is named ID_PROCESSES_UNREAD.segue, and NODE.ID.partial until it is complete. Other files are left alone.

@@ -9,16 +9,58 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 	"github.com/segue-cluster/segue/node"
 )
 
-func TestFailedBackupHoldsNothingUp(t *testing.T) {
-	blocked := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(blocked, nil, 0o600))
+// blockedDir returns a directory for backups that cannot be created until the file at its path is removed.
+func blockedDir(t *testing.T) string {
+	t.Helper()
 
-	simulate(t, node.BackupPolicy{Dir: blocked}, func(s *site) {
+	path := filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(path, nil, 0o600))
+
+	return path
+}
+
+func TestFailedBackupHoldsUpARollout(t *testing.T) {
+	for name, remedy := range map[string]func(*site){
+		"repaired": func(s *site) { must(s.t, os.Remove(s.policy.Dir)) },
+		"skipped":  (*site).skipBackup,
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, node.BackupPolicy{Dir: blockedDir(t)}, func(s *site) {
+				s.change(0, 5, change{Deposit: 100})
+				s.launch("1.1.0", 0)
+
+				for range 3 {
+					_, err := s.admin().StartRollout(s.t.Context(), admin.StartRequest{To: "1.1.0"})
+					wantError(s.t, err, segue.ErrRetry, "not a directory")
+					wantText(s.t, err.Error(), "--backup-dir", "segue backups skip")
+					s.Advance(40 * time.Second)
+				}
+
+				wantText(s.t, s.status().Failure, "before rollout 1", "not a directory")
+				remedy(s)
+				s.Advance(time.Minute)
+
+				if ro := s.Rollout("1.1.0"); ro.Revision != 1 || (len(s.list()) == 1) != (name == "repaired") {
+					s.t.Errorf("rollout %d has the backups %+v", ro.Revision, s.list())
+				}
+			})
+		})
+	}
+}
+
+func (s *site) skipBackup() {
+	_, err := s.admin().SkipBackup(s.t.Context())
+	must(s.t, err)
+}
+
+func TestFailedBackupHoldsUpARestore(t *testing.T) {
+	simulate(t, node.BackupPolicy{Dir: blockedDir(t)}, func(s *site) {
 		s.change(0, 5, change{Deposit: 100})
 
 		var file bytes.Buffer
@@ -26,26 +68,48 @@ func TestFailedBackupHoldsNothingUp(t *testing.T) {
 		_, err := s.admin().Backup(s.t.Context(), &file, nil)
 		must(s.t, err)
 
-		began := time.Now()
-		s.deploy("1.1.0")
-
-		if took := time.Since(began); took > 20*time.Second {
-			s.t.Errorf("the deploy took %v of simulated time", took)
+		restore := func() (admin.Restore, error) {
+			return s.admin().Restore(s.t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()),
+				admin.RestoreOptions{Select: &admin.RestoreSelection{All: true}}, nil)
 		}
 
-		s.list()
-		wantText(s.t, s.status().Failure, "before rollout 1", "not a directory", "--backup-dir")
+		for _, lapsed := range []bool{false, true} { // a skip serves one restore, and only for a while
+			s.change(0, 5, change{Deposit: 1})
 
-		r, err := s.admin().Restore(s.t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()),
-			admin.RestoreOptions{Select: &admin.RestoreSelection{All: true}}, nil)
-		must(s.t, err)
-		wantText(s.t, r.Partial.NoUndo, "not a directory")
+			if lapsed {
+				s.skipBackup()
+				s.Advance(11 * time.Minute)
+			}
 
-		must(s.t, os.Remove(blocked))
-		s.Advance(16 * time.Minute)
+			_, err = restore()
+			wantError(s.t, err, segue.ErrRefused, "not a directory")
+			s.want(0, 5, view{Balance: 101})
+			s.skipBackup()
 
-		if got := s.status(); got.Failure != "" || got.Newest == "" {
-			s.t.Errorf("status after the repair = %+v, want a new backup", got)
+			r, err := restore()
+			must(s.t, err)
+			wantText(s.t, r.Partial.NoUndo, "skipped")
+			s.want(0, 5, view{Balance: 100})
+		}
+
+		_, err = restore()
+		wantError(s.t, err, segue.ErrRefused, "segue backups skip")
+	})
+}
+
+func TestSkipEndsASlowBackup(t *testing.T) {
+	policy := node.BackupPolicy{Dir: t.TempDir()}
+
+	simulate(t, policy, func(s *site) {
+		s.change(0, 5, change{Deposit: 100})
+
+		defer s.Advance(15 * time.Second) // lets the abandoned write end
+		defer sabotage.SlowWrites(policy.Dir, func() time.Duration { return 15 * time.Second })()
+
+		time.AfterFunc(5*time.Second, s.skipBackup)
+
+		if ro, took := s.startRollout("1.1.0"); took > 10*time.Second || len(ro.Warnings) == 0 {
+			s.t.Errorf("the rollout started after %v of simulated time, with the warnings %q", took, ro.Warnings)
 		}
 	})
 }

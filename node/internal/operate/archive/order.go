@@ -21,8 +21,8 @@ import (
 const (
 	// A backup that fails within secondTryWithin is tried once more, on another node if there is one.
 	secondTryWithin = time.Minute
-	// The outcome of a backup counts for outcomeLasts while the start of its rollout, or its restore, is repeated.
-	outcomeLasts = 10 * time.Minute
+	// A backup counts for outcomeLasts while the start of its rollout, or its restore, is repeated. A failure counts for failureLasts.
+	outcomeLasts, failureLasts = 10 * time.Minute, 15 * time.Second
 	// A scheduled backup follows a failed one after retryAfter. The delay doubles with each further failure, up to maxDoublings times.
 	retryAfter   = 15 * time.Minute
 	maxDoublings = 5
@@ -35,58 +35,70 @@ var (
 	errYielded = errors.New("a rollout or restore needs a backup first")
 )
 
-// BeforeRollout has a node of a release take a backup before the rollout to that release, unless their backups are off. It returns why
-// that failed, or "". It calls progress with the number of processes so far.
-func (k *Keeper) BeforeRollout(ctx context.Context, revision segue.Revision, to string, progress func(uint64)) (failure string) {
-	if failure, known := k.outcome(revision, to); known {
-		return failure
-	}
-
+// BeforeRollout has a node of a release take a backup before the rollout to that release, unless their backups are off. If the rollout
+// must wait for another attempt, the error says why. Otherwise missing says why it goes ahead without a backup, or is "". It calls
+// progress with the number of processes so far.
+func (k *Keeper) BeforeRollout(ctx context.Context, revision segue.Revision, to string, progress func(uint64)) (missing string, _ error) {
 	o := &Order{Key: fmt.Sprint("rollout ", revision, " ", to), Occasion: rolloutOccasion(revision, to)}
-	if k.completeEarly(ctx, o.Occasion, progress) {
-		return ""
+
+	result, known := k.outcome(revision, to)
+
+	switch {
+	case known:
+	case k.skipped():
+		result = Progress{Failure: skippedByOperator}
+		k.record(ctx, o, result)
+	case !k.completeEarly(ctx, o.Occasion, progress):
+		result = k.take(ctx, o, progress, func(s *survey) []*holder { return s.takers(func(h *holder) bool { return h.Release == to }) })
 	}
 
-	_, err := k.take(ctx, o, progress, func(s *survey) []*holder { return s.takers(func(h *holder) bool { return h.Release == to }) })
-	if err == nil || errors.Is(err, errNotKept) {
-		return ""
-	}
-
-	return err.Error()
+	return result.Failure, k.holdUp(result)
 }
 
-// outcome returns the recent outcome of the backup before a rollout.
-func (k *Keeper) outcome(revision segue.Revision, to string) (failure string, known bool) {
-	last := notes.Backups.Current(k.Cluster).Value
+// outcome returns the recent outcome of the backup before a rollout, or the zero value.
+func (k *Keeper) outcome(revision segue.Revision, to string) (_ Progress, known bool) {
+	last, lasts := notes.Backups.Current(k.Cluster).Value, outcomeLasts
+	if last.Failure != "" {
+		lasts = failureLasts
+	}
 
-	return last.Failure, last.Rollout == revision && last.To == to && k.Lifecycle.Time().Sub(time.UnixMilli(last.At)) < outcomeLasts
+	if last.Rollout != revision || last.To != to || k.Lifecycle.Time().Sub(time.UnixMilli(last.At)) >= lasts {
+		return Progress{}, false
+	}
+
+	return Progress{Failure: last.Failure, Down: last.Down}, true
 }
 
 // BeforeRestore takes a backup of the processes that a restore may replace, and returns its ID.
 func (k *Keeper) BeforeRestore(ctx context.Context, scope *backupfile.Scope) (string, error) {
 	o := &Order{Key: rand.Text(), Occasion: backupfile.Occasion{Reason: string(admin.BeforeRestore)}, Scope: *scope}
 
-	return k.take(ctx, o, func(uint64) {}, func(s *survey) []*holder {
+	result := k.take(ctx, o, func(uint64) {}, func(s *survey) []*holder {
 		self := func(h *holder) bool { return h.Node == k.Cluster.ID() }
 
 		return append(s.takers(self), s.takers(func(h *holder) bool { return !self(h) })...)
 	})
-}
 
-// take has the first of some nodes take a backup, and returns its ID. It reports a failure.
-func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), takers func(*survey) []*holder) (string, error) {
-	began := time.Now()
-
-	result, failed := k.try(ctx, o, progress, takers, segue.NodeID{})
-	if result == (Progress{}) {
+	switch {
+	case result.Taken != "":
+		return result.Taken, nil
+	case result.Failure == "":
 		return "", errNotKept
 	}
 
-	if result.Yielded {
-		return "", errYielded
+	return "", errors.New(result.Failure)
+}
+
+// take has the first of some nodes take a backup, and reports a failure. The result is zero if backups are off.
+func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), takers func(*survey) []*holder) Progress {
+	began := time.Now()
+
+	result, failed := k.try(ctx, o, progress, takers, segue.NodeID{})
+	if result.Failure == "" || result.Yielded {
+		return result
 	}
 
-	if result.Failure != "" && time.Since(began) < secondTryWithin && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil {
+	if time.Since(began) < secondTryWithin && !k.held() && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil {
 		again := *o
 		again.Key += " again"
 
@@ -94,16 +106,12 @@ func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), take
 		result = cmp.Or(second, result)
 	}
 
-	if result.Failure == "" {
-		return result.Taken, nil
-	}
-
-	if k.overtaken(&o.Occasion) == nil && ctx.Err() == nil { // otherwise another node has gone ahead, or the caller has left
+	if result.Failure != "" && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil { // otherwise a node has gone ahead, or the caller has left
 		k.Log.ErrorContext(ctx, "failed to take a backup", "reason", o.Occasion.Reason, "err", result.Failure)
 		k.record(ctx, o, result)
 	}
 
-	return "", errors.New(result.Failure)
+	return result
 }
 
 // try gives an order to the first of some nodes, if possible not to one that has failed. The result is zero if backups are off.
@@ -141,7 +149,7 @@ func (k *Keeper) await(ctx context.Context, taker *holder, o *Order, progress fu
 		case err != nil:
 			return Progress{Failure: wire.Clip("failed to reach the node that takes it: "+err.Error(), maxFailure)}
 		case a.Progress.Failure != "":
-			return Progress{Failure: taker.Name + ": " + a.Progress.Failure, Yielded: a.Progress.Yielded}
+			return Progress{Failure: taker.Name + ": " + a.Progress.Failure, Yielded: a.Progress.Yielded, Down: a.Progress.Down}
 		case a.Progress.Taken != "":
 			return a.Progress
 		}
@@ -158,7 +166,7 @@ func (k *Keeper) schedule(ctx context.Context) {
 		}
 
 		o := &Order{Key: rand.Text(), Occasion: backupfile.Occasion{Reason: string(admin.Scheduled)}}
-		if _, err := k.take(ctx, o, func(uint64) {}, k.schedulers); err != nil { // the Raft log may lack that failure
+		if k.take(ctx, o, func(uint64) {}, k.schedulers).Taken == "" { // the Raft log may lack that failure
 			clock.Pause(ctx, k.retryDelay(0))
 		}
 	}

@@ -7,14 +7,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/node/internal/operate/backup"
 )
 
-// Safeguard returns the ID of the backup that undoes a restore. If the restore repeats an unfinished one, that is the backup from
-// before the first attempt: a new one would lack the staged processes, and have the restored state of others.
-func (k *Keeper) Safeguard(ctx context.Context, from string, scope *backupfile.Scope) (string, error) {
+// Safeguard returns the backup that undoes a restore, or an error if the restore must not begin without one. If the restore repeats an
+// unfinished one, that is the backup from before the first attempt: a new one would lack the staged processes, and have the restored
+// state of others.
+func (k *Keeper) Safeguard(ctx context.Context, from string, scope *backupfile.Scope) (undo backup.Undo, err error) {
 	first := notes.Backups.Current(k.Cluster).Value.Restore
 	if first.From != "" {
 		k.amend(ctx, func(o *notes.BackupOutcome) { o.Interrupted = first })
@@ -23,26 +26,39 @@ func (k *Keeper) Safeguard(ctx context.Context, from string, scope *backupfile.S
 	if first.From == from && k.Lifecycle.Time().Sub(time.UnixMilli(first.At)) < outcomeLasts {
 		all, some, err := k.covers(ctx, first.Undo, scope)
 		if all {
-			return first.Undo, nil
+			return backup.Undo{ID: first.Undo}, nil
 		}
 
-		if some || err != nil {
-			return "", k.backUpRest(ctx, scope, first.Undo, err)
+		if some || err != nil { // staged processes do not serve until the restore is complete
+			return backup.Undo{Missing: k.backUpRest(ctx, scope, first.Undo, err).Error()}, nil
 		}
 	}
 
-	id, err := k.BeforeRestore(ctx, scope)
-	if !errors.Is(err, errNotKept) {
-		k.noteRestore(ctx, notes.UnfinishedRestore{From: from, Undo: id, At: k.Lifecycle.Time().UnixMilli()})
+	if !k.skipped() {
+		undo.ID, err = k.BeforeRestore(ctx, scope)
 	}
 
-	return id, err
+	switch {
+	case errors.Is(err, errNotKept):
+		return backup.Undo{Missing: err.Error()}, nil
+	case undo.ID == "" && k.skipped():
+		undo.Missing = skippedByOperator
+	case undo.ID == "":
+		return undo, fmt.Errorf("nothing was restored, because the backup before the restore failed: %w; repeat the restore; %s: %w",
+			err, howToSkip, segue.ErrRefused)
+	}
+
+	k.amend(ctx, func(o *notes.BackupOutcome) {
+		o.Restore, o.Skip = notes.UnfinishedRestore{From: from, Undo: undo.ID, At: k.Lifecycle.Time().UnixMilli()}, notes.BackupSkip{}
+	})
+
+	return undo, nil
 }
 
 // Restored records that the restore of a backup has succeeded, so that the next one takes its own backup.
 func (k *Keeper) Restored(ctx context.Context, from string) {
 	if notes.Backups.Current(k.Cluster).Value.Restore.From == from {
-		k.noteRestore(ctx, notes.UnfinishedRestore{})
+		k.amend(ctx, func(o *notes.BackupOutcome) { o.Restore = notes.UnfinishedRestore{} })
 	}
 }
 
@@ -97,8 +113,4 @@ func common(list, other []string) (n int) {
 	}
 
 	return n
-}
-
-func (k *Keeper) noteRestore(ctx context.Context, r notes.UnfinishedRestore) {
-	k.amend(ctx, func(o *notes.BackupOutcome) { o.Restore = r })
 }

@@ -15,14 +15,13 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/operate/backup"
 )
 
 const (
-	// A rollout or restore waits up to waitLimit for its backup. From projectAfter on, a backup that would take longer is given up.
-	waitLimit, projectAfter = 5 * time.Minute, 30 * time.Second
+	// A backup prolongs an outage by at most outageLimit.
+	outageLimit = 20 * time.Second
 	// The result of a task is kept for resultLasts, for other nodes that wait for it.
 	resultLasts = 10 * time.Second
 	maxFailure  = 500 // bytes
@@ -42,7 +41,8 @@ type Progress struct {
 	Copied  uint64 `msgpack:"c"` // processes so far
 	Taken   string `msgpack:"t"` // the ID of the complete backup
 	Failure string `msgpack:"f"`
-	Yielded bool   `msgpack:"y"` // the failure is that it gave way to another backup
+	Yielded bool   `msgpack:"y"`           // the failure is that it gave way to another backup
+	Down    bool   `msgpack:"d,omitempty"` // the failure is that processes are not served
 }
 
 // A task is a backup that this node takes.
@@ -127,7 +127,8 @@ func (k *Keeper) serveTake(ctx context.Context, o *Order) (Progress, error) {
 		t.job.ID = backup.NewJobID(k.Lifecycle.Time().Time)
 
 		if err := k.write(ctx, t); err != nil {
-			t.result = Progress{Failure: wire.Clip(err.Error(), maxFailure), Yielded: errors.Is(err, errYielded)}
+			down := errors.Is(err, backup.ErrUnanswered) || (k.lacksOwner() && !t.job.DiskFailed())
+			t.result = Progress{Failure: wire.Clip(err.Error(), maxFailure), Yielded: errors.Is(err, errYielded), Down: down}
 		} else {
 			t.result.Taken = t.job.ID
 
@@ -167,10 +168,6 @@ func (k *Keeper) write(ctx context.Context, t *task) error {
 		w       *backupfile.Writer
 		f       File
 	)
-
-	if err := k.unserved(); err != nil {
-		return err
-	}
 
 	defer watcher.Wait()
 
@@ -231,23 +228,9 @@ func (k *Keeper) write(ctx context.Context, t *task) error {
 
 // watch returns why a backup must be given up, or nil once ctx ends.
 func (k *Keeper) watch(ctx context.Context, t *task) error {
-	job, fed := &t.job, uint64(0)
+	job := &t.job
 
-	for began, copying := time.Now(), time.Now(); clock.Pause(ctx, tick); {
-		if job.Waits() {
-			began, fed = time.Now(), job.Copied.Load()
-		}
-
-		copied, expected := job.Copied.Load()-fed, max(job.Expected.Load(), fed)-fed
-		if copied == 0 {
-			copying = time.Now()
-		}
-
-		took := time.Since(began)
-		if spent := time.Since(copying); spent >= projectAfter && expected > copied && job.Scope.All() {
-			took += time.Duration(float64(spent) * float64(expected-copied) / float64(copied))
-		}
-
+	for began := time.Now(); clock.Pause(ctx, tick); {
 		switch err := k.overtaken(&job.Occasion); {
 		case err != nil:
 			return err
@@ -255,8 +238,10 @@ func (k *Keeper) watch(ctx context.Context, t *task) error {
 			return errors.New("the node is stopping")
 		case job.Waits() && time.Since(*t.ordered.Load()) > earlyLease:
 			return errors.New("no rollout has followed the rehearsal")
-		case took > waitLimit && job.Occasion.Reason != string(admin.Scheduled):
-			return fmt.Errorf("it would take longer than %v; set --backup-every to have a recent one", waitLimit)
+		case job.Occasion.Reason != string(admin.Scheduled) && k.skipped():
+			return errors.New(skippedByOperator)
+		case job.Occasion.Rollout != 0 && time.Since(began) > outageLimit && k.held():
+			return fmt.Errorf("it takes over %v, and no release serves until the rollout has started", outageLimit)
 		}
 	}
 
@@ -268,18 +253,6 @@ func (k *Keeper) overtaken(o *backupfile.Occasion) (err error) {
 	k.Cluster.Table(func(t *ownership.Table) {
 		if o.Rollout != 0 && t.NextRevision() > o.Rollout {
 			err = fmt.Errorf("rollout %d has started", o.Rollout)
-		}
-	})
-
-	return err
-}
-
-// unserved returns an error if shards are with a release that may not read them. A backup would stall, and delay the rollout that
-// ends this outage.
-func (k *Keeper) unserved() (err error) {
-	k.Cluster.Table(func(t *ownership.Table) {
-		if shards, release := rights.Read(t).Unserved(); shards > 0 {
-			err = fmt.Errorf("release %s holds shards but is not approved, so their processes cannot be read", release)
 		}
 	})
 
@@ -298,6 +271,7 @@ func (k *Keeper) record(ctx context.Context, o *Order, result Progress) {
 
 			next.Rollout, next.To = o.Occasion.Rollout, o.Occasion.To
 			next.At, next.Failure = k.Lifecycle.Time().UnixMilli(), result.Failure
+			next.Down = result.Down
 		}
 	})
 }

@@ -156,7 +156,6 @@ func (r *run) prepare() (header backupfile.Header, err error) {
 	if r.job != nil {
 		header.ID = r.job.ID
 		header.Occasion, header.Scope = r.job.Occasion, r.job.Scope
-		r.job.Expected.Store(header.Expected)
 	}
 
 	r.cut, r.shards = newCut(s, header.ID, r.job), make([]shardRun, s.Cluster.Shards())

@@ -43,7 +43,6 @@ type Job struct {
 	// Opened is called, if Until is set, once the job accepts them.
 	Opened func()
 
-	Expected       atomic.Uint64 // processes in the cluster, once the job has begun
 	Copied, Unread atomic.Uint64 // processes so far
 
 	steps    atomic.Uint64 // grows with any progress
@@ -51,7 +50,14 @@ type Job struct {
 	silent   atomic.Int64  // processes that did not answer
 	delayed  atomic.Int64  // messages that wait for copies
 	writes   atomic.Uint64 // grows at the start and at the end of each write, so it is odd during one
+	diskBad  atomic.Bool   // a write has failed
 }
+
+// ErrUnanswered is part of the error of a job that has failed because it got no copies.
+var ErrUnanswered = errors.New("processes do not answer")
+
+// DiskFailed reports whether a write has failed.
+func (j *Job) DiskFailed() bool { return j.diskBad.Load() }
 
 // NewJobID returns an ID that begins with a time. Unlike the ID of an operator's backup, it has a hyphen.
 func NewJobID(now time.Time) string {
@@ -90,12 +96,19 @@ func (r *run) awaitFeed() {
 
 // onDisk runs a write to the backup. Writes do not overlap. The job may be nil.
 func (j *Job) onDisk(write func() error) error {
-	if j != nil {
-		j.writes.Add(1)
-		defer j.writes.Add(1)
+	if j == nil {
+		return write()
 	}
 
-	return write()
+	j.writes.Add(1)
+	defer j.writes.Add(1)
+
+	err := write()
+	if err != nil {
+		j.diskBad.Store(true)
+	}
+
+	return err
 }
 
 // A stopwatch measures how long a counter has stood still.
@@ -121,11 +134,15 @@ func (j *Job) watch(ctx context.Context) error {
 			j.steps.Add(1)
 		}
 
-		if progress.still(j.steps.Load()) >= stallLimit {
-			return fmt.Errorf("no process was copied for %v: a shard is not served, handlers hang, or the disk stalls", stallLimit)
-		}
+		writes := j.writes.Load()
+		slowWrite := disk.still(writes) >= diskTimeout && writes%2 == 1
 
-		if writes := j.writes.Load(); disk.still(writes) >= diskTimeout && writes%2 == 1 && j.delayed.Load() > 0 {
+		switch stalled := progress.still(j.steps.Load()) >= stallLimit; {
+		case stalled && slowWrite:
+			return fmt.Errorf("no process was copied for %v, because the disk stalls; check --backup-dir", stallLimit)
+		case stalled:
+			return fmt.Errorf("no process was copied for %v, because a shard is not served or handlers hang: %w", stallLimit, ErrUnanswered)
+		case slowWrite && j.delayed.Load() > 0:
 			return fmt.Errorf("a write took over %v and delayed messages between processes; check --backup-dir", diskTimeout)
 		}
 	}
@@ -140,7 +157,7 @@ func (r *run) skip(addr segue.Address, why error) error {
 	}
 
 	if temporary(why) && r.job.silent.Add(1) > maxSilent {
-		return fmt.Errorf("like %d other processes, it does not answer (%s)", maxSilent, segue.CodeOf(why))
+		return fmt.Errorf("over %d %w (%s)", maxSilent, ErrUnanswered, segue.CodeOf(why))
 	}
 
 	if r.job.Unread.Add(1) <= maxSilent {

@@ -87,7 +87,10 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 		return nil, err
 	}
 
-	undo, noUndo := p.safeguard(ctx)
+	undo, err := p.safeguard(ctx)
+	if err != nil {
+		return nil, err
+	}
 
 	err = p.stageAll(ctx)
 	if err == nil && r.options.Select.RemoveCreated { // before the release, since restored processes may create others
@@ -97,7 +100,7 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 	}
 
 	result := p.result()
-	result.Undo, result.NoUndo = undo, noUndo
+	result.Undo, result.NoUndo = undo.ID, undo.Missing
 
 	if r.options.DryRun {
 		if err == nil {

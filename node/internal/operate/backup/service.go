@@ -50,8 +50,8 @@ type Service struct {
 	Flush func(ctx context.Context) error
 	// Memory reports how many bytes of state this node can hold.
 	Memory interface{ Capacity() uint64 }
-	// Safeguard backs up the processes that the restore of a backup is about to replace, and returns the ID of the new backup.
-	Safeguard func(ctx context.Context, from string, scope *backupfile.Scope) (string, error)
+	// Safeguard backs up the processes that the restore of a backup is about to replace. After an error, that must not begin.
+	Safeguard func(ctx context.Context, from string, scope *backupfile.Scope) (Undo, error)
 	// Restored is called when such a restore has succeeded.
 	Restored func(ctx context.Context, from string)
 	// Staged tracks the staged processes that this node's host reports.

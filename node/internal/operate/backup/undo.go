@@ -46,11 +46,16 @@ func (p *partial) remember() {
 	time.AfterFunc(checkLasts, func() { checked.CompareAndSwap(c, nil) })
 }
 
-// safeguard backs up the processes that the restore will change, or without a dry run all that it selects. It returns the ID of that
-// backup, or why there is none.
-func (p *partial) safeguard(ctx context.Context) (id, failure string) {
+// An Undo is the backup that undoes a restore.
+type Undo struct {
+	ID      string
+	Missing string // why there is none
+}
+
+// safeguard backs up the processes that the restore will change, or without a dry run all that it selects.
+func (p *partial) safeguard(ctx context.Context) (Undo, error) {
 	if p.options.DryRun || p.overwrite == operator.Lost {
-		return "", ""
+		return Undo{}, nil
 	}
 
 	scope := scopeOf(p.options.Select)
@@ -59,20 +64,15 @@ func (p *partial) safeguard(ctx context.Context) (id, failure string) {
 	case c != nil && c.request == p.request():
 		p.checked, scope = c, &backupfile.Scope{Keys: c.touched}
 		if len(c.touched) == 0 {
-			return "", ""
+			return Undo{}, nil
 		}
 	case p.overwrite != operator.Present:
-		return "", ""
+		return Undo{}, nil
 	case scope.All():
 		scope = &p.in.Header.Scope
 	}
 
-	id, err := p.svc.Safeguard(ctx, p.in.Header.ID, scope)
-	if err != nil {
-		return "", err.Error()
-	}
-
-	return id, ""
+	return p.svc.Safeguard(ctx, p.in.Header.ID, scope)
 }
 
 // unchecked reports whether a process was created after the dry run, so that no undo would bring it back.

@@ -46,6 +46,13 @@ func NewCommand[Q, R any](name string, access Access, in image.Condition, run fu
 	return Command{builtin{name: name, codec: handoff.CodecMsgpack, access: access, in: in, command: turn}}
 }
 
+// EvenIfHeld returns a command that also runs on a node that only holds its processes. It must run no code of the service.
+func (c Command) EvenIfHeld() Command {
+	c.builtin.held = true
+
+	return c
+}
+
 // Register adds commands, before the first effect.
 func (h *Host) Register(commands ...Command) {
 	for _, c := range commands {

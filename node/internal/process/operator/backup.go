@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
@@ -129,7 +130,7 @@ func (o *Service) save(p host.Process) (BackupReply, error) {
 	condition := backupfile.Ended
 
 	switch { // Encode has tried to load the state, so the condition is current
-	case p.Is(image.Live):
+	case p.Is(image.Live), p.Is(image.Parked) && errors.Is(p.Load(), image.ErrHeld):
 		condition = backupfile.Served
 	case p.Is(image.Poisoned):
 		condition = backupfile.Poisoned

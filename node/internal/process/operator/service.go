@@ -30,7 +30,7 @@ type Service struct {
 // Commands returns the commands to register with the host.
 func (o *Service) Commands() []host.Command {
 	return []host.Command{
-		host.NewCommand(handoff.MessageBackup, host.Observes, host.Always, o.backUp),
+		host.NewCommand(handoff.MessageBackup, host.Observes, host.Always, o.backUp).EvenIfHeld(),
 		host.NewCommand(RestoreMessage, host.Writes, host.Always, o.runRestoreStep),
 		host.NewCommand(handoff.MessageRecover, host.Writes, host.Always, o.runRecoverStep),
 		host.NewCommand(handoff.MessageDescribe, host.Observes, host.Always, o.describe),

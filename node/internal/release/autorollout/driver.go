@@ -295,6 +295,7 @@ func (d *Driver) start(ctx context.Context) error {
 	}
 
 	if d.rehearsal.skipped {
+		req.Urgent = true
 		req.Gates = slices.DeleteFunc(slices.Clone(req.Gates), func(text string) bool { return text == admin.GateAnswers })
 	}
 

@@ -89,7 +89,7 @@ func aloneRequest(t *ownership.Table, release, source string, p Policy) rollout.
 		p.Gates = slices.DeleteFunc(slices.Clone(p.Gates), func(text string) bool { return text == admin.GateAnswers })
 		p.Stages, p.Bake = []uint8{99, 100}, 0
 		r = Request(t, release, p)
-		r.Stages = p.Stages
+		r.Stages, r.Urgent = p.Stages, true
 		r.Reason = ownership.WithNotCompared(r.Reason, "release "+source+" did not answer")
 	default:
 		r.Reason = ownership.WithNotCompared(r.Reason, "release "+source+" was stopped")

@@ -159,7 +159,7 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 
 	for g.Readiness.Err() != nil {
-		if p := g.previous.Load(); p != nil && g.holds() && (g.rollsOut() || g.attended(*p)) {
+		if p := g.previous.Load(); p != nil && g.holds() && (g.rollsOut() || g.onlyHolds() || g.attended(*p)) {
 			g.lift()
 		}
 
@@ -200,6 +200,13 @@ func (g *Guard) rollsOut() (started bool) {
 	})
 
 	return started
+}
+
+// onlyHolds reports whether the node has passed its checks, and would not decode what it loads. The backup before its rollout needs that.
+func (g *Guard) onlyHolds() (holds bool) {
+	g.Cluster.Table(func(t *ownership.Table) { holds = rights.Holders(t)[g.Cluster.ID()] })
+
+	return holds && g.Readiness.Held()
 }
 
 // A service is what the store must know while this release is in service.
