@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/base/membudget"
 )
@@ -31,6 +32,7 @@ type adminHandler struct {
 	o         Options
 	followers chan struct{} // holds one element per reader of events
 	conns     sseConns
+	retried   retriedRequests
 }
 
 // Admin returns the handler of the admin API; routes.go lists its operations.
@@ -38,6 +40,7 @@ type adminHandler struct {
 func Admin(b AdminBackend, o Options) *Guard {
 	a := &adminHandler{b: b, o: o.withDefaults(DefaultAdminTimeout), followers: make(chan struct{}, MaxFollowers)}
 	a.conns = sseConns{limit: MaxFollowers, closing: o.Closing}
+	a.retried.at = map[string]time.Time{}
 
 	routes := a.routes()
 	for i := range routes {

@@ -140,8 +140,6 @@ func (a *adminHandler) restore(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err == nil {
-		noteBegun(r)
-
 		result, err = a.o.Backups.Restore(r.Context(), in, o, func(started uint64) {
 			if now := int(min(100*started/max(in.Totals.Processes, 1), 100)); now > percent {
 				percent = now

@@ -140,8 +140,6 @@ func (a *adminHandler) bulkDeadLetterRoute(action admin.DeadLetterAction, verb s
 			return
 		}
 
-		noteBegun(r)
-
 		s, sent := newSender(w, apiwire.TypeJSONL), time.Now()
 		defer s.done()
 

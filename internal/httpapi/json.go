@@ -198,11 +198,22 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) erro
 
 	noteBody(r, body)
 
+	if err := decodeObject(body, v); err != nil {
+		return err
+	}
+
+	announceIntent(r)
+
+	return nil
+}
+
+// decodeObject decodes one JSON object, or nothing, into v.
+func decodeObject(body []byte, v any) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return nil
 	}
 
-	body, err = wirejson.Normalize(body, reflect.TypeOf(v).Elem())
+	body, err := wirejson.Normalize(body, reflect.TypeOf(v).Elem())
 	if err != nil {
 		return badRequest("invalid body: %v", err)
 	}

@@ -74,7 +74,6 @@ func (a *adminHandler) sendProcesses(w http.ResponseWriter, r *http.Request, add
 
 			return
 		} else if err != nil {
-			noteBegun(r)
 			a.note(r, err)
 
 			p := ProblemOf(err)

@@ -66,7 +66,6 @@ func (a *adminHandler) rewrite(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err != nil {
-		noteBegun(r)
 		a.note(r, err)
 		result.Problem = new(ProblemOf(err))
 	}

@@ -38,12 +38,20 @@ func TestChangesAreEventsOnEveryNode(t *testing.T) {
 			request(t, n, adminToken, http.MethodPost, n.Addrs().Admin+r[0], r[1])
 		}
 
-		want := []string{
-			`operator.reset_process actor="api" outcome=ok process=cart/0`,
-			`operator.undrain_member actor="api" outcome=ok node=` + other.Name().String(),
-			`operator.start_rollout actor="Zoë" outcome=refused gates="http://xxxxx@127.0.0.1:1/?query=a b&key=xxxxx" ` +
-				`reason="see https://x/?key=xxxxx \u202e" stages=10,100 to=9.0.0`,
-			`operator.back_up actor="api" outcome=ok`,
+		var want []string
+
+		for _, e := range [][4]string{
+			{"reset_process", "api", "ok", " process=cart/0"},
+			{"drain_member", "api", "not_found", " node=absent"},
+			{"undrain_member", "api", "ok", " node=" + other.Name().String()},
+			{
+				"start_rollout", "Zoë", "refused",
+				` gates="http://xxxxx@127.0.0.1:1/?query=a b&key=xxxxx" reason="see https://x/?key=xxxxx \u202e" stages=10,100 to=9.0.0`,
+			},
+			{"back_up", "api", "ok", ""},
+		} {
+			want = append(want, fmt.Sprintf("operator.requested operation=%s actor=%q%s", e[0], e[1], e[3]),
+				fmt.Sprintf("operator.%s actor=%q outcome=%s%s", e[0], e[1], e[2], e[3]))
 		}
 
 		c.Advance(time.Second)
