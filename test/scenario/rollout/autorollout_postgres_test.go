@@ -156,7 +156,7 @@ func (s *counterShop) release(name, column string, broken bool) node.Config {
 		return add(turn, c, m)
 	})
 
-	cfg.CookieFile = s.cookie
+	cfg.CookieFile, cfg.DataDir = s.cookie, s.t.TempDir()
 	if s.front != nil {
 		cfg.Join = []string{s.front.Addr()}
 	}
