@@ -83,8 +83,9 @@ func TestRun(t *testing.T) {
 		{bench.Deploy, append(quantiles("deploy.rollout.client", "deploy.sigterm.client"),
 			"deploy.rollout.wall", "deploy.rollout.checks.wall", "deploy.rollout.move.wall", "deploy.rollout.stop.wall",
 			"deploy.rollout.cpu", "deploy.rollout.memory", "deploy.sigterm.stop.wall")},
-		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many", "mirror.async.single", "mirror.async.many"),
-			"mirror.writes.rate", "mirror.async.rate")},
+		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many", "mirror.async.single", "mirror.async.many",
+			"mirror.sync.single", "mirror.sync.many"),
+			"mirror.writes.rate", "mirror.async.rate", "mirror.sync.rate", "mirror.sync.rate.to_async", "mirror.sync.single.to_async")},
 	} {
 		t.Run(string(c.verb), func(t *testing.T) {
 			t.Parallel()

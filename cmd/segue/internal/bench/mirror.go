@@ -23,34 +23,41 @@ type protection struct {
 }
 
 // mirror measures writes over the network that are acknowledged once a second node has them, and those of Redis with
-// a replica: first in memory, and then with disks that lag by up to a second.
+// a replica: in memory, with disks that lag by up to a second, and with the default, which waits for both disks.
 func (b *bench) mirror(ctx context.Context) error {
-	return b.watched(ctx, "mirror", func(ctx context.Context) error {
-		if err := b.compareMirrored(ctx, protection{name: "writes", durability: node.DurabilityOff}); err != nil {
-			return err
+	return b.watched(ctx, "mirror", func(ctx context.Context) (err error) {
+		rates := map[node.Durability]writeRate{}
+
+		for _, with := range [...]protection{
+			{name: "writes", durability: node.DurabilityOff},
+			{name: "async", durability: node.DurabilityAsync, redis: []string{"--appendonly", "yes", "--appendfsync", "everysec"}},
+			{name: "sync", durability: node.DurabilitySync, redis: []string{"--appendonly", "yes", "--appendfsync", "always"}},
+		} {
+			rates[with.durability], err = b.compareMirrored(ctx, with)
+			if err != nil {
+				return err
+			}
 		}
 
-		return b.compareMirrored(ctx, protection{
-			name: "async", durability: node.DurabilityAsync, redis: []string{"--appendonly", "yes", "--appendfsync", "everysec"},
-		})
+		b.compareWrites("mirror.sync", "async", rates[node.DurabilitySync], rates[node.DurabilityAsync])
+
+		return nil
 	})
 }
 
-func (b *bench) compareMirrored(ctx context.Context, with protection) error {
+func (b *bench) compareMirrored(ctx context.Context, with protection) (own writeRate, err error) {
 	value := make([]byte, b.Size)
 	rand.Read(value)
 
 	b.note("  an owner and its mirror, with durability %s", with.durability)
 
-	var own writeRate
-
-	err := b.withDataDir(func(dir string) (err error) {
+	err = b.withDataDir(func(dir string) (err error) {
 		own, err = b.mirroredWrites(ctx, with, dir, value)
 
 		return err
 	})
 	if err != nil || !slices.Contains(b.Peers, Redis) {
-		return err
+		return own, err
 	}
 
 	b.note("  Redis with a replica and WAIT 1")
@@ -60,7 +67,7 @@ func (b *bench) compareMirrored(ctx context.Context, with protection) error {
 		b.compareWrites("mirror."+with.name, "redis", own, redis)
 	}
 
-	return err
+	return own, err
 }
 
 // mirroredWrites starts an owner and its mirror, and writes through a node in this program.
