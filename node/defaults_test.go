@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 const defaultKeys = 24
@@ -90,6 +92,45 @@ func TestDefaultsSurviveTheLossOfTheFounder(t *testing.T) {
 		c := startPlain(t, "a", "b", "c")
 		c.Kill(c.Node(0))
 		c.wantAdded(2)
+	})
+}
+
+// In simulated time, one write takes one sync although two nodes store it, and concurrent ones take two.
+func TestDefaultWritesShareTheirSyncs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const syncTime = 100 * time.Millisecond
+
+		c := newFaultyNodes(t)
+		c.Protect()
+
+		for _, name := range []string{"a", "b"} {
+			cfg := plain(name, "1.0.0")
+			cfg.Store = memstore.New(memstore.Config{SyncTime: syncTime}).Open()
+			c.Start(cfg)
+		}
+
+		c.wantAdded(1)
+		c.awaitPlainHealth()
+		c.Advance(10 * time.Second)
+
+		began := time.Now()
+
+		wantAdd(t, c.Node(0), "counter/0", 1, 2)
+
+		one := time.Since(began)
+
+		var writers sync.WaitGroup
+
+		for i := 1; i < defaultKeys; i++ {
+			writers.Go(func() { wantAdd(t, c.Node(0), fmt.Sprint("counter/", i), 1, 2) })
+		}
+
+		writers.Wait()
+
+		if many := time.Since(began) - one; one < syncTime || one >= 2*syncTime || many >= 3*syncTime {
+			t.Errorf("one write took %v and concurrent ones %v, with syncs of %v", one, many, syncTime)
+		}
 	})
 }
 
