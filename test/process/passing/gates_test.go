@@ -74,7 +74,7 @@ func deployWebsite(t *testing.T, programs [2]string, refusals []int, env ...stri
 	}
 
 	fleettest.Must(t, old.Start(fleet.Command{
-		Args: []string{programs[0], "--production", "--data-dir", t.TempDir(), "--shards", "8"},
+		Args: []string{programs[0], "--production", "--durability", "async", "--data-dir", t.TempDir(), "--shards", "8"},
 		Env:  []string{"ROLE=website", "RELEASE=" + oldRelease, "HTTP_ADDR=" + addr},
 	}))
 	fleettest.Eventually(t, "the old node is ready", func() error { return old.Probe(t.Context(), "/readyz") })
@@ -85,7 +85,7 @@ func deployWebsite(t *testing.T, programs [2]string, refusals []int, env ...stri
 
 	fleettest.Must(t, next.Start(fleet.Command{
 		Args: []string{
-			programs[1], "--production", "--data-dir", t.TempDir(), "--join", old.Addrs.Gossip,
+			programs[1], "--production", "--durability", "async", "--data-dir", t.TempDir(), "--join", old.Addrs.Gossip,
 			"--rollout-stages", "50,100", "--rollout-stage-time", "8s", "--rollout-bake", "8s",
 		},
 		Env: append(env, "ROLE=website", "RELEASE="+newRelease, "HTTP_ADDR="+fleettest.Addr(t)),
