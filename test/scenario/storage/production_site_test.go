@@ -123,7 +123,10 @@ func (s *prodSite) deploy(release string, expect int) (nodes []*testcluster.Node
 		cfg.Release, cfg.Expect = cmp.Or(s.release, release), expect
 		cfg.Name, cfg.Machine = fmt.Sprint("node", i, "-", release), string(machine)
 		cfg.Logger = nil
-		s.Host(cfg.Name).Build = release
+
+		if s.release == "0.0.0-devel" { // only their builds tell such releases apart
+			s.Host(cfg.Name).Build = release
+		}
 
 		for name, options := range s.kinds {
 			cfg.Kinds = append(cfg.Kinds, newKind(name, options...))
