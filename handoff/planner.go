@@ -30,7 +30,7 @@ func (d *Driver) plan(ctx context.Context) {
 					// does not count towards [Retention].
 					if at.Lease {
 						r.Sweep(at.Now)
-						r.Bury(out)
+						r.Bury(&s.barrier, out)
 						r.Compare(out)
 					}
 				})

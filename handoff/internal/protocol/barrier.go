@@ -68,6 +68,16 @@ func (b *Barrier) Issue(writes []Write, bound time.Duration, at Moment) {
 	}
 }
 
+// unsynced tells for each process whether it has a pending write. The zero address stands for writes of the whole shard.
+func (b *Barrier) unsynced() map[segue.Address]bool {
+	unsynced := make(map[segue.Address]bool, len(b.pending))
+	for _, w := range b.pending {
+		unsynced[w.process] = unsynced[w.process] || !w.coverage
+	}
+
+	return unsynced
+}
+
 // Hold removes the effects that have to wait from out, and reports whether there were any.
 // Owned says whether the replica owned the shard before the event.
 func (b *Barrier) Hold(owned bool, at Moment, out *Effects) bool {

@@ -73,12 +73,12 @@ func TestComparisonIsExact(t *testing.T) {
 		"buried while passive at the mirror": func(p *pair) {
 			passivate(p.target)
 			p.source.setExists(p.source.procs[donor], false)
-			p.atSource(p.source.Bury)
+			p.bury(&Barrier{})
 		},
 		"buried before a bake's source has applied the commit": func(p *pair) {
 			p.target.procs[donor].mode = Delegated
 			p.source.setExists(p.source.procs[donor], false)
-			p.atSource(p.source.Bury)
+			p.bury(&Barrier{})
 		},
 	} {
 		p := matched(t)

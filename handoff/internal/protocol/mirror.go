@@ -154,16 +154,19 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 
 // Bury removes the mirror's records of ended processes once their replies have expired, so
 // that a new process with the same address starts at version 1. The host calls it after
-// [Replica.Sweep].
-func (r *Replica) Bury(out *Effects) {
+// [Replica.Sweep]. A record stays while b has an unsynced write of its process, because a mirror that takes over without it
+// loads the process from a shared store.
+func (r *Replica) Bury(b *Barrier, out *Effects) {
 	if r.role != Owner || !r.Mirrored() || r.mirror.lost || r.view.AssignedMirror == (view.Peer{}) {
 		// Without an AssignedMirror, the mirror is temporary, as in a bake, and drops all its records when it
 		// ends.
 		return
 	}
 
+	unsynced := b.unsynced()
+
 	for addr, p := range r.procs {
-		if p.mode == Local && p.forgotten() && p.ver > 0 && r.confirmed(p, p.ver) {
+		if p.mode == Local && p.forgotten() && p.ver > 0 && r.confirmed(p, p.ver) && !unsynced[addr] {
 			r.discard(p)
 			r.send(frame.Frame{Kind: frame.KindDeath, Shard: r.cfg.Shard, Session: r.view.MirrorSession, Process: addr, Ver: p.ver}, out)
 		}

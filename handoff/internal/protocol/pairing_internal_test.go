@@ -46,6 +46,8 @@ func matched(t *testing.T) *pair {
 	return p
 }
 
+func (p *pair) bury(b *Barrier) { p.atSource(func(out *Effects) { p.source.Bury(b, out) }) }
+
 // A process with a mirror that ended long ago is forgotten at both ends, so that one
 // that is born with its name begins anew, and is mirrored from its first version on.
 func TestMirrorForgetsWhatHasEnded(t *testing.T) {
@@ -63,9 +65,12 @@ func TestMirrorForgetsWhatHasEnded(t *testing.T) {
 			t.Fatalf("request %d was answered for ticket %d; the mirror has version %d, want %d", n, e.Ticket, p.target.procs[donor].ver, ver)
 		}
 	}
+
+	var barrier Barrier
+
 	sweep := func() {
 		p.source.Sweep(p.at.Now)
-		p.atSource(p.source.Bury)
+		p.bury(&barrier)
 		p.carry()
 	}
 
@@ -78,6 +83,15 @@ func TestMirrorForgetsWhatHasEnded(t *testing.T) {
 	}
 
 	p.at.Now += int64(3 * time.Minute)
+	barrier.Issue([]Write{{Op: WriteDelete, Process: donor}}, time.Second, p.at)
+	sweep()
+
+	if p.target.procs[donor] == nil {
+		t.Fatal("the mirror forgot the end of a process that the store still has")
+	}
+
+	barrier = Barrier{}
+
 	sweep()
 
 	if len(p.source.procs) > 0 || len(p.target.procs) > 0 {

@@ -61,11 +61,7 @@ type Candidate struct {
 func (r *Replica) Passivate(b *Barrier, at Moment, release func(c *Candidate) bool) (left, resident int) {
 	r.passive.now = at.Now - r.outage
 
-	unsynced := make(map[segue.Address]bool, len(b.pending))
-	for _, w := range b.pending {
-		unsynced[w.process] = unsynced[w.process] || !w.coverage
-	}
-
+	unsynced := b.unsynced()
 	if !r.mayPassivate(at) || b.fenced || unsynced[segue.Address{}] {
 		return 0, r.Entries() - r.Passive()
 	}
