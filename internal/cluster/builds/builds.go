@@ -31,8 +31,8 @@ type Claim struct {
 // Rebuilt returns the name that the build gets if the given one belongs to another.
 func (c Claim) Rebuilt() string { return releasename.Rebuilt(c.Given, c.Build.ID) }
 
-// Resolve returns the release of a claim, and the list of builds that records it. Members of the given name that the list lacks count
-// as another build if unlistedDiffer is set.
+// Resolve returns the release of a claim, and the list of builds that records it. A release of the given name that the list
+// lacks counts as another build if unlistedDiffer is set.
 func Resolve(t *ownership.Table, c Claim, unlistedDiffer bool) (release string, list []notes.Built) {
 	list = notes.Builds.Read(t).Value
 	sibling := -1 // the latest release of the same name and commit
@@ -48,14 +48,15 @@ func Resolve(t *ownership.Table, c Claim, unlistedDiffer bool) (release string, 
 	}
 
 	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, IDs: map[string]string{c.Build.Platform: c.Build.ID}}
-	listed := slices.ContainsFunc(list, func(b notes.Built) bool { return b.Release == c.Release })
+	listed := slices.ContainsFunc(list, func(b notes.Built) bool { return b.Release == c.Release || b.Given == c.Release })
+	deployed := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == c.Given || ro.Target() == c.Given })
 
 	switch {
 	case sibling >= 0 && list[sibling].IDs[c.Build.Platform] == "":
 		own.Release = list[sibling].Release
 		maps.Copy(own.IDs, list[sibling].IDs)
 		list = slices.Delete(list, sibling, sibling+1)
-	case listed, unlistedDiffer && c.Release == c.Given && hosted(t, c.Given):
+	case listed, unlistedDiffer && c.Release == c.Given && (deployed || hosted(t, c.Given)):
 		own.Release = c.Rebuilt()
 	}
 

@@ -72,6 +72,24 @@ func TestHostsKeepTheirName(t *testing.T) {
 	}
 }
 
+// A build that got the name of a former release would count as an undo, which has no gates.
+func TestFormerNamesAreNotReused(t *testing.T) {
+	t.Parallel()
+
+	table := notestest.NewTable()
+	table.Rollouts = []ownership.Rollout{{From: "1.0.0", To: "1.1.0"}}
+
+	renamed := claim("1.2.0", "amd64", "a", "")
+	renamed.Release = renamed.Rebuilt()
+	record(t, table, renamed)
+
+	for _, c := range []builds.Claim{claim("1.0.0", "amd64", "b", ""), claim("1.2.0", "amd64", "b", "")} {
+		if got := record(t, table, c); got != c.Rebuilt() {
+			t.Errorf("%+v is release %s, want %s", c, got, c.Rebuilt())
+		}
+	}
+}
+
 func TestWireFormat(t *testing.T) {
 	t.Parallel()
 
