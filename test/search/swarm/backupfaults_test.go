@@ -4,17 +4,22 @@ package swarm_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
 )
 
 // tightRoom is more free space above the floor than any backup of the simulation needs.
 const tightRoom = 1 << 20
+
+// noRoom is part of the failure of a backup on a full disk.
+const noRoom = "has no room"
 
 // A blow is a fault that is aimed at a machine. It puts its end on the agenda, except that disks stay full until [world.relent].
 type blow struct {
@@ -183,10 +188,32 @@ func (w *world) promptly(a *ambush, what string, operation func()) {
 	}
 
 	if a.outage {
-		limit += fenceAfter + drainTimeout
+		limit += fenceAfter + drainTimeout + 15*time.Second // a failed backup is repeated after that
 	}
 
 	if took := time.Since(began); took > limit {
 		w.violatef("held up", "%s took %v after the last fault", what, took)
+	}
+}
+
+// skipBackupWithoutRoom is the operator's reaction to a rollout or restore that waits because disks are full.
+func (w *world) skipBackupWithoutRoom(ctx context.Context, c *admin.Client, status *admin.Status, refusal error) {
+	waits := refusal != nil && strings.Contains(refusal.Error(), "segue backups skip")
+	why := fmt.Sprint(refusal)
+
+	if !waits && status.Backups != nil && status.Backups.Failure != "" { // the nodes of an automatic rollout report to nobody
+		next := segue.Revision(1)
+		if list, _ := c.Rollouts(ctx); len(list) > 0 {
+			next += list[0].Revision
+		}
+
+		waits, why = strings.HasPrefix(status.Backups.Failure, fmt.Sprintf("before rollout %d: ", next)), status.Backups.Failure
+	}
+
+	if waits && strings.Contains(why, noRoom) {
+		w.shelves.skipped.Store(new(time.Now()))
+
+		_, err := c.SkipBackup(ctx)
+		w.notef("skip the backup: %v", err)
 	}
 }

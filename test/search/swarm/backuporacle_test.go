@@ -133,13 +133,16 @@ func (w *world) auditRolloutBackup(ro *admin.Rollout) {
 		return
 	}
 
-	switch failure := w.shelves.reported(fmt.Sprintf("before rollout %d: ", ro.Revision)); {
+	failures := w.shelves.reported(fmt.Sprintf("before rollout %d: ", ro.Revision))
+	onlyFull := !slices.ContainsFunc(failures, func(failure string) bool { return !strings.Contains(failure, noRoom) })
+
+	switch {
 	case len(w.shelves.matching(func(b *sighting) bool { return b.precedes(ro) })) > 0:
-	case failure == "":
+	case len(failures) == 0:
 		w.violatef("no backup", "rollout %d to %s has no backup, and no status has reported that", ro.Revision, ro.To)
-	case w.step.unserved && strings.Contains(failure, "is not approved"): // no attempt may delay the end of the outage
-	case !w.step.disturbed && !w.Strict:
-		w.violatef("no backup", "rollout %d to %s has no backup, although there was no fault: %s", ro.Revision, ro.To, failure)
+	case w.shelves.skippedSince(ro.Started), w.step.unserved: // no backup may delay the end of an outage
+	case (!w.step.disturbed && !w.Strict) || onlyFull:
+		w.violatef("no backup", "rollout %d to %s went ahead without a backup, although no node was down: %q", ro.Revision, ro.To, failures)
 	}
 }
 

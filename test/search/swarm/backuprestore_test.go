@@ -322,7 +322,7 @@ func (r *recovery) restoreKept(what string, from *sighting, request admin.KeptRe
 		return taken[i], done
 	}
 
-	if done && (result.NoUndo == "" || !r.ambush.struck) {
+	if done && (result.NoUndo == "" || !r.ambush.struck || (attempts == 1 && !r.shelves.skippedSince(began))) {
 		r.violatef("no backup", "the restore has no backup on any disk: %+v", result)
 	}
 

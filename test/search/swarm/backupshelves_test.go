@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,10 +28,11 @@ const backupFloor = 256 << 20
 
 // shelves records what the directories of backups have held, independently of what the nodes report.
 type shelves struct {
-	trap      atomic.Pointer[trap]   // nil unless a step waits for a file
-	onReplace atomic.Pointer[func()] // nil unless a step waits for a restore to stage a process
-	rollouts  []time.Time            // the starts of the audited ones; only for the test's goroutine
-	populated time.Time              // when a new cluster last received the state of the former one; likewise
+	trap      atomic.Pointer[trap]      // nil unless a step waits for a file
+	onReplace atomic.Pointer[func()]    // nil unless a step waits for a restore to stage a process
+	skipped   atomic.Pointer[time.Time] // when an operator last let an operation go ahead without its backup
+	rollouts  []time.Time               // the starts of the audited ones; only for the test's goroutine
+	populated time.Time                 // when a new cluster last received the state of the former one; likewise
 
 	mu       sync.Mutex
 	backups  map[string]*sighting // by ID; until an audit has explained its disappearance
@@ -167,18 +169,19 @@ func (s *shelves) noteStatus(status *admin.BackupStatus) {
 	s.failures[status.Failure] = true
 }
 
-// reported returns a failure that a status has had and that begins with a prefix, or "".
-func (s *shelves) reported(prefix string) string {
+// reported returns the failures that a status has had and that begin with a prefix.
+func (s *shelves) reported(prefix string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for failure := range s.failures {
-		if strings.HasPrefix(failure, prefix) {
-			return failure
-		}
-	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.failures)), func(failure string) bool { return !strings.HasPrefix(failure, prefix) })
+}
 
-	return ""
+// skippedSince reports whether an operator's skip of a backup may have been in force at some time after another.
+func (s *shelves) skippedSince(at time.Time) bool {
+	skipped := s.skipped.Load()
+
+	return skipped != nil && at.Sub(*skipped) < 10*time.Minute
 }
 
 // matching returns the recorded backups that match, the oldest first.

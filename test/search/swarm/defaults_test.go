@@ -39,6 +39,8 @@ func withDefaults(p plan, pinned []uint64) plan {
 // setProtection makes a node volatile with the protection that the seed has drawn, unless the seed has the defaults.
 func (w *world) setProtection(m *machine, cfg *node.Config) {
 	if w.Defaults {
+		w.networkHost(m).Build = m.release.build()
+
 		return
 	}
 

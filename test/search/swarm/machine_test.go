@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
@@ -170,7 +171,7 @@ func without(list []*machine, some ...*machine) []*machine {
 
 func (w *world) config(m *machine, r *run) node.Config {
 	cfg := node.Config{
-		Name: m.name, Release: m.release.String(), Kinds: w.withAnswers(r, w.withJamKind(w.kinds(r))), DataDir: m.dir, Shards: w.Shards,
+		Name: m.name, Release: m.release.given(), Kinds: w.withAnswers(r, w.withJamKind(w.kinds(r))), DataDir: m.dir, Shards: w.Shards,
 		Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, FenceEarly: true, DrainTimeout: drainTimeout,
 		Logger: slog.New(slog.NewTextHandler(runLog{w.journal, r}, nil)).With("machine", m.name),
 	}
@@ -267,7 +268,10 @@ func (w *world) exited(m *machine) {
 	m.exit = w.cluster.Stop(m.run.Node)
 	w.notef("%s exits: %v", m, m.exit)
 
-	if (m.exit != nil && !leftHungHandler(m)) || !m.run.stopping {
+	rebuilt, ok := errors.AsType[*cluster.RebuiltError](m.exit)
+	renamed := ok && rebuilt.Release == m.release.String()
+
+	if !renamed && ((m.exit != nil && !leftHungHandler(m)) || !m.run.stopping) {
 		if !w.step.disturbed || (w.Strict && !m.run.stopping && m != w.victim.Load()) {
 			w.violatef("exit", "%s exited without a fault: %v", m, m.exit)
 		}

@@ -3,12 +3,15 @@
 package swarm_test
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/text/releasename"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -68,9 +71,22 @@ type release struct {
 
 	automatic bool // it starts its own rollout
 	unhurried bool // that rollout has the default stages and times
+
+	reuses string // the version of an earlier release, if it was built with that one
 }
 
-func (r release) String() string { return fmt.Sprintf("1.%d.0", r.serial) }
+// given returns the name that the release's program has.
+func (r release) given() string { return cmp.Or(r.reuses, fmt.Sprintf("1.%d.0", r.serial)) }
+
+func (r release) build() string { return strconv.Itoa(r.serial) }
+
+func (r release) String() string {
+	if r.reuses != "" {
+		return releasename.Rebuilt(r.reuses, r.build())
+	}
+
+	return r.given()
+}
 
 // A setup is the cluster between two steps.
 type setup struct {

@@ -27,6 +27,10 @@ func (w *world) nextRelease() release {
 		next.storage = shared
 	}
 
+	if w.Defaults && (w.plan.seed+uint64(next.serial))%2 == 0 {
+		next.reuses = w.release.given()
+	}
+
 	return next
 }
 

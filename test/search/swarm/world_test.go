@@ -123,6 +123,7 @@ func newWorld(t *testing.T, p plan) *world {
 func (w *world) form() { w.formWith(w.Nodes) }
 
 func (w *world) formWith(nodes int) {
+	w.release.reuses = "" // a new cluster knows no earlier build
 	founders := w.provision(nodes, w.release)
 
 	if nodes == 3 && !w.Grows {
@@ -257,7 +258,10 @@ func (w *world) ask(request func(context.Context, *admin.Client, admin.Status) e
 
 			w.shelves.noteStatus(status.Backups)
 
-			return request(ctx, client, status)
+			err = request(ctx, client, status)
+			w.skipBackupWithoutRoom(ctx, client, &status, err)
+
+			return err
 		})
 		if err != nil && strings.Contains(err.Error(), wiretext.WaitingForAnswers) {
 			w.consulted = m
