@@ -259,7 +259,9 @@ func (j *joiner) join(ctx context.Context) error {
 		}
 	}
 
-	for _, step := range [...]func(context.Context, segue.NodeID) error{j.reportOwnCheckpoint, j.compareClocks, j.claimName, j.declareAutomatic} {
+	for _, step := range [...]func(context.Context, segue.NodeID) error{
+		j.reportOwnCheckpoint, j.compareClocks, j.claimName, j.declareAutomatic,
+	} {
 		if err := step(ask, leader); err != nil {
 			return fmt.Errorf("join: %w", err)
 		}

@@ -110,7 +110,7 @@ func (n *Node) rememberRelease(ctx context.Context, release string) {
 		return
 	}
 
-	text, _ := json.Marshal(builds.Claim{Build: n.claim.Build, Given: n.claim.Given, Release: release}) // cannot fail: it has only strings
+	text, _ := json.Marshal(builds.Claim{Build: n.claim.Build, Given: n.claim.Given, Release: release}) // strings always encode
 
 	if err := os.WriteFile(filepath.Join(n.cfg.DataDir, buildFile), text, 0o600); err != nil {
 		n.log.WarnContext(ctx, "failed to store the name of this build's release", "err", err)

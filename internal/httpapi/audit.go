@@ -81,7 +81,11 @@ func announceIntent(r *http.Request) {
 
 	record.intent = fmt.Sprintf("%s %q %s", operation, actor, params)
 
-	if !a.retried.take(record.intent) && !a.announce(r, "requested", "operation=%s actor=%q addr=%s %s", operation, actor, r.RemoteAddr, params) {
+	if a.retried.take(record.intent) {
+		return
+	}
+
+	if !a.announce(r, "requested", "operation=%s actor=%q addr=%s %s", operation, actor, r.RemoteAddr, params) {
 		record.intent = "unannounced" // so that a retry announces it
 	}
 }

@@ -22,7 +22,8 @@ func TestBuildsOfOneVersionAreRolledOut(t *testing.T) {
 	build.Args = slices.Insert(build.Args, 2, "-tags=rebuilt")
 	fleettest.Run(t, build)
 
-	old, first, second := previous.path(t, "configured"), current.path(t, "configured"), filepath.Join(rebuilt, "configured")
+	old := previous.path(t, "configured")
+	first, second := current.path(t, "configured"), filepath.Join(rebuilt, "configured")
 	d := deploy(t, old)
 	ds := openCampaigns(d, 100, "EUR")
 

@@ -72,7 +72,9 @@ func (k *Keeper) held() (held bool) {
 // lacksOwner reports whether the owner of a shard is down.
 func (k *Keeper) lacksOwner() (lacks bool) {
 	k.Cluster.Table(func(t *ownership.Table) {
-		lacks = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return !t.Live(s.Owner, s.OwnerInc) || t.Members[s.Owner].Suspended })
+		lacks = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+			return !t.Live(s.Owner, s.OwnerInc) || t.Members[s.Owner].Suspended
+		})
 	})
 
 	return lacks

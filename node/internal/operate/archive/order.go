@@ -106,7 +106,8 @@ func (k *Keeper) take(ctx context.Context, o *Order, progress func(uint64), take
 		result = cmp.Or(second, result)
 	}
 
-	if result.Failure != "" && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil { // otherwise a node has gone ahead, or the caller has left
+	// Nothing is reported if another node has gone ahead, or the caller has left.
+	if result.Failure != "" && k.overtaken(&o.Occasion) == nil && ctx.Err() == nil {
 		k.Log.ErrorContext(ctx, "failed to take a backup", "reason", o.Occasion.Reason, "err", result.Failure)
 		k.record(ctx, o, result)
 	}
