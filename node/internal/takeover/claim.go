@@ -174,8 +174,14 @@ func (s *Sockets) adopt(m *message, files []*os.File) error {
 
 // fromFile converts a descriptor to a listener, and closes the file.
 func fromFile(f *os.File) (inner, error) {
+	defer f.Close()
+
+	return listenerOf(f)
+}
+
+// listenerOf returns a listener on a copy of a socket.
+func listenerOf(f *os.File) (inner, error) {
 	ln, err := net.FileListener(f)
-	err = errors.Join(err, f.Close())
 	if err != nil {
 		return nil, fmt.Errorf("%s: not a listening socket: %w", f.Name(), err)
 	}
