@@ -1,12 +1,17 @@
 package node_test
 
 import (
+	"context"
+	"fmt"
 	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
 )
 
 // launchWithoutRoom starts a node of the next release, whose directory for backups is full.
@@ -31,7 +36,7 @@ func TestAutomaticRolloutWaitsForItsBackup(t *testing.T) {
 		c := startPlain(t, "old")
 		next := c.launchWithoutRoom("new")
 
-		c.Advance(15 * time.Minute)
+		c.Advance(3 * time.Minute)
 		c.awaitPage(next, "/readyz", http.StatusServiceUnavailable, "has no room", "segue backups skip")
 		c.wantRollouts(0)
 
@@ -78,5 +83,61 @@ func TestStopWaitsForNoBackup(t *testing.T) {
 		c.MustStop(c.Node(0))
 		c.WaitReady(next)
 		c.wantAdded(2)
+	})
+}
+
+func TestFixForAHungReleaseWaitsForNoBackup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type stall struct{}
+
+		c, end := newFaultyNodes(t), make(chan struct{})
+		c.Protect()
+
+		defer close(end)
+
+		cfg := plain("old", "1.0.0")
+		cfg.Volatile = true // otherwise the rehearsal lets each process continue from its store
+		cfg.Kinds = []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1),
+			node.On("stall", func(*node.Turn, *counter, stall) (struct{}, error) { <-end; return struct{}{}, nil }))}
+
+		old := c.Start(cfg)
+		c.wantAdded(1)
+
+		for i := range defaultKeys {
+			ctx, cancel := context.WithTimeout(c.ctx, 100*time.Millisecond)
+			_, _ = node.Call[struct{}](ctx, old.Node, fmt.Sprint("counter/", i), stall{})
+
+			cancel()
+		}
+
+		c.launchWithoutRoom("new")
+		c.awaitLatest("a rollout has started", func(ro admin.Rollout) bool { return !ro.Phase.Ended() })
+	})
+}
+
+func TestHungConversionDoesNotCancelTheBackup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, end := startPlain(t, "old"), make(chan struct{})
+		defer close(end)
+
+		wantAdd(t, c.Node(0), "counter/odd", 7, 7)
+
+		next := plain("new", "1.1.0")
+		next.Kinds = []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1, schema.AfterLoad(func(s *counter) error {
+			if s.N == 7 {
+				<-end
+			}
+
+			return nil
+		})))}
+
+		c.Launch(next)
+		c.awaitLatest("a rollout has started", func(admin.Rollout) bool { return true })
+
+		if kept, err := c.Node(0).Admin().Backups(c.ctx); err != nil || len(kept.Backups) != 1 {
+			t.Errorf("the backups are %+v, %v; want one", kept, err)
+		}
 	})
 }

@@ -298,3 +298,8 @@ func (t *Table) HasSoleHost() bool {
 
 	return hosts <= 1
 }
+
+// LacksOwner reports whether the owner of some shard is fenced or suspended, or has restarted.
+func (t *Table) LacksOwner() bool {
+	return slices.ContainsFunc(t.Shards, func(s Shard) bool { return !t.Live(s.Owner, s.OwnerInc) || t.Members[s.Owner].Suspended })
+}

@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -71,11 +70,7 @@ func (k *Keeper) held() (held bool) {
 
 // lacksOwner reports whether the owner of a shard is down.
 func (k *Keeper) lacksOwner() (lacks bool) {
-	k.Cluster.Table(func(t *ownership.Table) {
-		lacks = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-			return !t.Live(s.Owner, s.OwnerInc) || t.Members[s.Owner].Suspended
-		})
-	})
+	k.Cluster.Table(func(t *ownership.Table) { lacks = t.LacksOwner() })
 
 	return lacks
 }

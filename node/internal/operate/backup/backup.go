@@ -17,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/file/backupfile"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
@@ -204,8 +205,15 @@ func (s *Service) header(ctx context.Context) backupfile.Header {
 	s.Cluster.Table(func(t *ownership.Table) {
 		h.Cluster, h.ClusterID = t.Cluster, segue.NodeID(t.ID).String()
 
+		holders, approved := rights.Holders(t), rights.Read(t).Approved()
+
 		for _, shard := range t.All() {
-			if release := t.Members[shard.Owner].Release; release != "" && !slices.Contains(h.Releases, release) {
+			release := t.Members[shard.Owner].Release
+			if holders[shard.Owner] { // its release has not written the state
+				release = approved
+			}
+
+			if release != "" && !slices.Contains(h.Releases, release) {
 				h.Releases = append(h.Releases, release)
 			}
 		}

@@ -86,6 +86,7 @@ type rehearsal struct {
 	request  string
 	passed   bool
 	unseen   string    // what it did not compare
+	hangs    bool      // most processes were too busy to be copied
 	skipped  bool      // it passed only because the source release did not answer
 	troubled time.Time // when its first attempt without a verdict ended
 }
@@ -284,6 +285,7 @@ func (d *Driver) start(ctx context.Context) error {
 
 	d.view(func(t *ownership.Table) {
 		req, current = d.request(t), t.NextRevision() == next && d.decideOn(t).Action == Start
+		req.Urgent = req.Urgent || d.rehearsal.hangs || (d.rehearsal.skipped && t.LacksOwner()) // this release may have caused the skip
 	})
 
 	if !current || req.From != from || !d.mayStart() || d.Lifecycle.Draining.Load() {
@@ -295,7 +297,6 @@ func (d *Driver) start(ctx context.Context) error {
 	}
 
 	if d.rehearsal.skipped {
-		req.Urgent = true
 		req.Gates = slices.DeleteFunc(slices.Clone(req.Gates), func(text string) bool { return text == admin.GateAnswers })
 	}
 
@@ -322,6 +323,7 @@ func (d *Driver) rehearse(ctx context.Context, req rollout.Request) (failure str
 		err = errors.New("rehearsal is incomplete: " + r.Unfinished[0])
 	default:
 		d.rehearsal.passed, d.rehearsal.unseen = true, strings.Join(r.Unseen, "; ")
+		d.rehearsal.hangs = len(r.Unseen) > 0 && r.Rehearsed < r.Processes/2
 
 		return "", nil
 	}
