@@ -63,7 +63,7 @@ func rolloutTo(to, name string) phase {
 //
 // Kept for 0.7.0: its admin API refuses the request during an automatic rollout.
 func takeOver(ctx context.Context, c *admin.Client, r admin.StartRequest) (admin.Rollout, error) {
-	return manual.Starter{Begin: c.StartRollout, List: c.Rollouts}.Start(ctx, r)
+	return manual.Starter{Begin: c.StartRollout, List: c.Rollouts, Status: c.Status}.Start(ctx, r)
 }
 
 // rolloutAndUndo returns the phases of a rollout and its undo.

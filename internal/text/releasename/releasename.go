@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	marker      = "cfg."
-	digestBytes = 5
+	marker        = "cfg."
+	rebuiltMarker = "build-"
+	digestBytes   = 5
 )
 
 var (
@@ -45,8 +46,11 @@ func Join(version, revision string) string {
 func Rebuilt(given, id string) string {
 	sum := sha256.Sum256([]byte(given + " " + id))
 
-	return Join(Version(given), "build-"+hex.EncodeToString(sum[:3]))
+	return Join(Version(given), rebuiltMarker+hex.EncodeToString(sum[:3]))
 }
+
+// IsRebuilt reports whether a name is a result of [Rebuilt].
+func IsRebuilt(release string) bool { return strings.Contains(release, marker+rebuiltMarker) }
 
 // Version returns a release's name without its revision.
 func Version(release string) string {

@@ -110,7 +110,7 @@ func newRolloutStart(a *app) *cobra.Command {
 // Kept for 0.7.0: its nodes refuse the request during an automatic rollout, which those of a later release take over by themselves.
 func startOf(req admin.StartRequest) func(context.Context, *admin.Client) (admin.Rollout, error) {
 	return func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
-		return manual.Starter{Begin: c.StartRollout, List: c.Rollouts}.Start(ctx, req)
+		return manual.Starter{Begin: c.StartRollout, List: c.Rollouts, Status: c.Status}.Start(ctx, req)
 	}
 }
 

@@ -17,10 +17,12 @@ type Starter struct {
 	Begin func(context.Context, admin.StartRequest) (admin.Rollout, error)
 	// List returns the rollouts, the latest first.
 	List func(context.Context) ([]admin.Rollout, error)
+	// Status returns the cluster's status.
+	Status func(context.Context) (admin.Status, error)
 }
 
 // Start begins the requested rollout, for which it supersedes an automatic one to the same release. If that one has already moved every
-// shard, nothing is left for the request to decide, and Start returns it instead.
+// shard, and its old nodes still run, nothing is left for the request to decide, and Start returns it instead.
 func (s Starter) Start(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
 	ro, err := s.Begin(ctx, r)
 
@@ -35,6 +37,8 @@ func (s Starter) Start(ctx context.Context, r admin.StartRequest) (admin.Rollout
 		}
 
 		switch automatic := list[0]; {
+		case movedAll(&automatic) && !s.runs(ctx, automatic.From): // it belongs to an earlier deploy
+			return ro, err
 		case movedAll(&automatic):
 			automatic.Warnings = []string{"the nodes have already rolled out this release, with their own stages and gates"}
 
@@ -47,6 +51,12 @@ func (s Starter) Start(ctx context.Context, r admin.StartRequest) (admin.Rollout
 	}
 
 	return ro, err
+}
+
+func (s Starter) runs(ctx context.Context, release string) bool {
+	status, err := s.Status(ctx)
+
+	return err == nil && slices.ContainsFunc(status.Releases, func(r admin.Release) bool { return r.Release == release && r.Nodes > 0 })
 }
 
 func movedAll(ro *admin.Rollout) bool {

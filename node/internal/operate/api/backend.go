@@ -109,7 +109,7 @@ func (b *Backend) awaitApplied(ctx context.Context, index uint64, command string
 
 // Plan implements [httpapi.AdminBackend].
 func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error) {
-	to, err := b.resolveRelease(r.To)
+	to, err := b.resolveTarget(r.To)
 	if err != nil {
 		return admin.Plan{}, err
 	}
@@ -123,7 +123,7 @@ func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, er
 func (b *Backend) Rehearse(
 	ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal),
 ) (admin.Rehearsal, error) {
-	to, err := b.resolveRelease(r.To)
+	to, err := b.resolveTarget(r.To)
 	if err != nil {
 		return admin.Rehearsal{}, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
@@ -14,8 +15,25 @@ import (
 // configuration, as in "1.4.0+cfg.7d4b9c"; "1.4.0" then suffices if only one running release has that version.
 // Text that matches no running release is returned unchanged, for the caller to validate.
 func (b *Backend) resolveRelease(text string) (string, error) {
-	var found []string
+	return choose(text, b.runningReleases(text))
+}
 
+// resolveTarget is like resolveRelease for a release that is to be deployed. Of several builds of a version, that is not the approved one.
+func (b *Backend) resolveTarget(text string) (string, error) {
+	found := b.runningReleases(text)
+
+	if len(found) > 1 && slices.ContainsFunc(found, releasename.IsRebuilt) {
+		b.Cluster.Table(func(t *ownership.Table) {
+			approved := rights.Read(t).Approved()
+			found = slices.DeleteFunc(found, func(release string) bool { return release == approved })
+		})
+	}
+
+	return choose(text, found)
+}
+
+// runningReleases returns the sorted releases that have a host and match a text.
+func (b *Backend) runningReleases(text string) (found []string) {
 	b.Cluster.Table(func(t *ownership.Table) {
 		for _, m := range t.Members {
 			if m.Hosting && !m.Fenced && releasename.Matches(m.Release, text) {
@@ -25,8 +43,11 @@ func (b *Backend) resolveRelease(text string) (string, error) {
 	})
 
 	slices.Sort(found)
-	found = slices.Compact(found)
 
+	return slices.Compact(found)
+}
+
+func choose(text string, found []string) (string, error) {
 	switch {
 	case len(found) == 0 || slices.Contains(found, text):
 		return text, nil

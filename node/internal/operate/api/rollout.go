@@ -124,8 +124,9 @@ func ledgerOf(l *ownership.Ledger) admin.Ledger {
 // StartRollout implements [httpapi.AdminBackend].
 func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
 	list := func(context.Context) ([]admin.Rollout, error) { return b.Rollouts(), nil }
+	status := func(context.Context) (admin.Status, error) { return b.Status(), nil }
 
-	return manual.Starter{Begin: b.startRequested, List: list}.Start(ctx, r)
+	return manual.Starter{Begin: b.startRequested, List: list, Status: status}.Start(ctx, r)
 }
 
 func (b *Backend) startRequested(ctx context.Context, r admin.StartRequest) (ro admin.Rollout, err error) {
@@ -140,7 +141,7 @@ func (b *Backend) startRequested(ctx context.Context, r admin.StartRequest) (ro 
 		r.Gates = nil
 	}
 
-	r.To, err = b.resolveRelease(r.To)
+	r.To, err = b.resolveTarget(r.To)
 	if err != nil {
 		return admin.Rollout{}, err
 	}

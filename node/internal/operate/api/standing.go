@@ -11,7 +11,7 @@ import (
 
 // AllowRelease implements [httpapi.AdminBackend].
 func (b *Backend) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
-	to, err := b.resolveRelease(release)
+	to, err := b.resolveTarget(release)
 	if err != nil {
 		return admin.AllowedRelease{}, err
 	}
