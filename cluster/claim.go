@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,33 +25,43 @@ func (e *RebuiltError) Error() string {
 	return "the cluster knows another build of this version, so this one is release " + e.Release
 }
 
-var opClaim = op[builds.Claim, string]{code: codeClaim}
+// opClaim returns the release of a build, or "" if the leader first needs [claimBody].Former.
+var opClaim = op[claimBody, string]{code: codeClaim}
+
+// A claimBody is part of the wire format.
+type claimBody struct {
+	Claim  builds.Claim  `msgpack:"c"`
+	Former []notes.Built `msgpack:"f"` // from the sender's shared store
+	Unread bool          `msgpack:"u"` // the sender has a shared store, and has not read that list
+}
 
 // serveClaim handles opClaim on the leader.
-func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, claim *builds.Claim) (*string, error) {
-	if !c.raft.IsLeader() {
+func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *claimBody) (*string, error) {
+	if !c.leadsWithLog() { // a table that lacks entries would show a name as free
 		return nil, segue.ErrNoLeader
 	}
 
-	if err := c.whyUnformed(); err != nil {
-		return nil, err
+	if err := c.whyUnformed(); err != nil || (q.Unread && !notes.Builds.Current(c).Found) {
+		return new(""), err
 	}
 
-	release, err := c.recordBuild(ctx, *claim, true)
+	release, err := c.recordBuild(ctx, q.Claim, builds.View{Former: q.Former})
 
 	return &release, err
 }
 
 // recordBuild returns the release of a build, once the log has recorded it.
-func (c *Cluster) recordBuild(ctx context.Context, claim builds.Claim, unlistedDiffer bool) (release string, _ error) {
+func (c *Cluster) recordBuild(ctx context.Context, claim builds.Claim, v builds.View) (release string, _ error) {
 	var (
 		stored notes.Note[[]notes.Built]
 		list   []notes.Built
 	)
 
+	v.Now = c.cfg.Time.Now()
+
 	c.machine.View(func(t *ownership.Table) {
-		stored = notes.Builds.Read(t)
-		release, list = builds.Resolve(t, claim, unlistedDiffer)
+		stored, v.Table = notes.Builds.Read(t), t
+		release, list = v.Resolve(claim)
 	})
 
 	_, err := stored.Update(ctx, c, list)
@@ -64,12 +75,38 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 		return nil
 	}
 
-	release, err := opClaim.ask(ctx, j.c, leader, &j.cfg.Claim)
+	release, err := opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Unread: j.cfg.FormerBuilds != nil})
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
 
+	if err == nil && release == "" {
+		former, unread := j.cfg.FormerBuilds(ctx)
+		if unread != nil {
+			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
+		}
+
+		release, err = opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Former: former})
+	}
+
 	return j.acceptName(release, err)
+}
+
+// duplicate returns the error for a name that another node has, unless the node's build is to get another name anyway.
+func (j *joiner) duplicate(ctx context.Context, taken error) error {
+	if j.claimed || !slices.ContainsFunc(j.gossip.Members(), inCluster) {
+		return taken
+	}
+
+	ask, cancel := j.c.withCommits(ctx, askTimeout, 1)
+	defer cancel()
+
+	leader, err := j.c.findLeader(ask)
+	if err == nil {
+		err = j.claimName(ask, leader)
+	}
+
+	return cmp.Or(err, taken)
 }
 
 // acceptName returns an error unless the cluster has confirmed the node's name.
@@ -104,7 +141,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 		return nil
 	}
 
-	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, false)); err != nil {
+	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, builds.View{Joined: true})); err != nil {
 		return fmt.Errorf("record the build: %w", err)
 	}
 

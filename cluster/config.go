@@ -17,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 )
 
@@ -43,6 +44,8 @@ type Config struct {
 	Name segue.NodeName
 	// Claim identifies the node's build. If the cluster knows that as another release, [Cluster.Run] returns a [RebuiltError]. Optional.
 	Claim builds.Claim
+	// FormerBuilds reads the builds that earlier clusters have recorded in the node's shared store. It is nil without one.
+	FormerBuilds func(context.Context) ([]notes.Built, error)
 	// Keys are the cluster's keys, which also carry its name. Required.
 	Keys *identity.Keys
 	// Accept lists additional keys that peers may use during a cookie rotation. Optional.

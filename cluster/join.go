@@ -103,7 +103,7 @@ func (j *joiner) reportEmptyStart(ctx context.Context) {
 
 func (j *joiner) tryEnter(ctx context.Context) error {
 	if err := j.checkName(ctx); err != nil {
-		return err
+		return j.duplicate(ctx, err)
 	}
 
 	if err := j.checkVersions(ctx); err != nil {

@@ -33,8 +33,8 @@ var ownBuild = sync.OnceValue(func() builds.Build {
 	return buildOf(cmp.Or(info, &debug.BuildInfo{}), executable)
 })
 
-// buildOf identifies a build by its commit, compiler and settings if those determine it, so that its directory does not matter.
-// Otherwise the content of its executable counts too, as far as that can be read.
+// buildOf identifies a build by its executable, as far as that can be read. A commit would not do, because it determines neither
+// flags nor generated files.
 func buildOf(info *debug.BuildInfo, executable string) builds.Build {
 	settings := map[string]string{}
 	for _, s := range info.Settings {
@@ -44,12 +44,10 @@ func buildOf(info *debug.BuildInfo, executable string) builds.Build {
 	digest := sha256.New()
 	digest.Write([]byte(info.String()))
 
-	if settings["vcs.modified"] != "false" && info.Main.Sum == "" {
-		if file, err := os.Open(executable); err == nil {
-			defer file.Close()
+	if file, err := os.Open(executable); err == nil {
+		defer file.Close()
 
-			_, _ = io.Copy(digest, file)
-		}
+		_, _ = io.Copy(digest, file)
 	}
 
 	return builds.Build{
@@ -85,17 +83,19 @@ func (n *Node) nameRelease() error {
 		_ = json.Unmarshal(text, &last)
 	}
 
+	unnamed := claim.Given == unversioned || strings.HasSuffix(claim.Given, "+dirty")
+
 	switch {
 	case n.cfg.rebuiltAs != "":
 		claim.Release = n.cfg.rebuiltAs
 	case last.Given == claim.Given && last.Build == claim.Build:
 		claim.Release = last.Release
-	case last.Given == claim.Given, claim.Given == unversioned, strings.HasSuffix(claim.Given, "+dirty"):
+	case last.Given == claim.Given, unnamed && len(claim.Rebuilt()) <= maxReleaseLen:
 		claim.Release = claim.Rebuilt()
 	}
 
 	if len(claim.Release) > maxReleaseLen {
-		return fmt.Errorf("this build is release %q, which exceeds %d bytes; give it a new or shorter version", claim.Release, maxReleaseLen)
+		return fmt.Errorf("this build is release %q, which exceeds %d bytes; give it a new version", claim.Release, maxReleaseLen)
 	}
 
 	n.claim = claim

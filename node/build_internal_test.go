@@ -24,19 +24,17 @@ func TestWhatIdentifiesABuild(t *testing.T) {
 		dirty  = debug.BuildSetting{Key: "vcs.modified", Value: "true"}
 		first  = debug.BuildSetting{Key: "vcs.revision", Value: "a"}
 		second = debug.BuildSetting{Key: "vcs.revision", Value: "b"}
-		flags  = debug.BuildSetting{Key: "-ldflags", Value: "-X main.x=y"}
 	)
 
 	for name, c := range map[string]struct {
 		a, b string
 		same bool
 	}{
-		"one executable":                {id("x"), id("x"), true},
-		"one commit in two directories": {id("x", first, clean), id("y", first, clean), true},
-		"two executables":               {id("x"), id("y"), false},
-		"uncommitted changes":           {id("x", first, dirty), id("y", first, dirty), false},
-		"two commits":                   {id("x", first, clean), id("x", second, clean), false},
-		"other flags":                   {id("x", first, clean), id("x", first, clean, flags), false},
+		"one executable":          {id("x"), id("x"), true},
+		"one commit, other flags": {id("x", first, clean), id("y", first, clean), false},
+		"two executables":         {id("x"), id("y"), false},
+		"uncommitted changes":     {id("x", first, dirty), id("y", first, dirty), false},
+		"two commits":             {id("x", first, clean), id("x", second, clean), false},
 	} {
 		if (c.a == c.b) != c.same {
 			t.Errorf("%s: the IDs are %s and %s", name, c.a, c.b)

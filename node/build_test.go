@@ -2,24 +2,35 @@ package node_test
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 // launchBuild starts a build, given as PLATFORM/ID. Like a supervisor, it starts it again if it ends for its name, which it reports.
 func (c *nodes) launchBuild(name, version, build string) (_ *testcluster.Node, again bool) {
 	c.tb.Helper()
 
-	host := c.Host(name)
+	return c.launchAs(build, func() node.Config { return plain(name, version) })
+}
+
+// launchAs is launchBuild with any configuration.
+func (c *nodes) launchAs(build string, config func() node.Config) (_ *testcluster.Node, again bool) {
+	c.tb.Helper()
+
+	host := c.Host(config().Name)
 	host.Platform, host.Build, _ = strings.Cut(build, "/")
 
-	n := c.Launch(plain(name, version))
+	n := c.Launch(config())
 	c.Advance(5 * time.Second)
 
 	if !n.Returned() {
@@ -27,10 +38,10 @@ func (c *nodes) launchBuild(name, version, build string) (_ *testcluster.Node, a
 	}
 
 	if _, rebuilt := errors.AsType[*cluster.RebuiltError](n.Wait()); !rebuilt {
-		c.tb.Fatalf("%s ended with %v", name, n.Wait())
+		c.tb.Fatalf("%s ended with %v", n.Name(), n.Wait())
 	}
 
-	return c.Launch(plain(name, version)), true
+	return c.Launch(config()), true
 }
 
 // startBuilds starts a cluster with a node of each build, and adds 1 to each counter.
@@ -134,6 +145,10 @@ func TestRestartOnAnotherBuildIsBackedUpFirst(t *testing.T) {
 			c.WaitReady(c.Nodes()...)
 			c.wantAdded(2)
 
+			if kept, err := c.Node(0).Admin().Backups(c.ctx); err != nil || len(kept.Backups) != 1 || kept.Backups[0].Releases[0] != "1.0.0" {
+				t.Fatalf("the backups are %+v, %v; want one of release 1.0.0", kept, err)
+			}
+
 			all := admin.KeptRestoreRequest{BackupRef: admin.BackupRef{BeforeRollout: c.wantRollouts(1)[0].Revision}, All: true}
 			if _, err := c.Node(0).Admin().RestoreKept(c.ctx, all, nil); err != nil {
 				t.Fatal(err)
@@ -142,4 +157,120 @@ func TestRestartOnAnotherBuildIsBackedUpFirst(t *testing.T) {
 			c.wantAdded(2)
 		})
 	}
+}
+
+// reject aborts the rollout to the release of a node, and stops that node.
+func (c *nodes) reject(n *testcluster.Node) {
+	c.tb.Helper()
+
+	var active admin.Rollout
+
+	c.awaitLatest("a rollout is active", func(ro admin.Rollout) bool { active = ro; return !ro.Phase.Ended() })
+	c.abort(c.Node(0).Admin(), active)
+	c.awaitLatest("the rollout has ended", func(ro admin.Rollout) bool { return ro.Phase.Ended() })
+	c.MustStop(n)
+}
+
+func TestPlatformsStayPairedAfterARejection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startBuilds(t, "0.0.0-devel", "amd64/1", "arm64/1")
+		bad, _ := c.launchBuild("c", "0.0.0-devel", "amd64/2")
+		c.reject(bad)
+
+		arm, _ := c.launchBuild("d", "0.0.0-devel", "arm64/3")
+		amd, _ := c.launchBuild("e", "0.0.0-devel", "amd64/3")
+
+		if fix := arm.Name().Release; fix != amd.Name().Release || fix == bad.Name().Release {
+			t.Errorf("%s was rejected, and its fix runs as %s and %s", bad.Name(), arm.Name(), amd.Name())
+		}
+	})
+}
+
+func TestSharedStoreCarriesBuildsIntoANewCluster(t *testing.T) {
+	t.Parallel()
+
+	for build, serves := range map[string]bool{"amd64/2": false, "amd64/3": true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, database := newFaultyNodes(t), memstore.New(memstore.Config{Shared: true})
+			c.Protect()
+
+			launch := func(name, version, build string) *testcluster.Node {
+				n, _ := c.launchAs(build, func() node.Config {
+					cfg := plain(name, version)
+					cfg.Store = database.Open()
+
+					return cfg
+				})
+
+				return n
+			}
+
+			old := launch("a", "1.0.0", "amd64/1")
+			c.wantAdded(1)
+			c.reject(launch("b", "1.1.0", "amd64/2"))
+
+			fix := launch("c", "1.1.0", "amd64/3")
+			c.awaitLatest("the rollout of the fix has completed", completed)
+			c.MustStop(old)
+			c.Advance(time.Minute)
+			c.MustStop(fix)
+
+			n := launch("d", "1.1.0", build)
+			if serves {
+				c.WaitReady(n)
+				c.wantAdded(2)
+			} else {
+				c.awaitPage(n, "/readyz", http.StatusServiceUnavailable, "rejected")
+			}
+
+			c.wantRollouts(0)
+		})
+	}
+}
+
+func TestRebuiltNodeMayReuseItsName(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startBuilds(t, "1.0.0", "amd64/1")
+		cfg := plain("a", "1.0.0")
+		cfg.DataDir = t.TempDir()
+
+		host := c.Host("beside a")
+		host.Platform, host.Build = "amd64", "2"
+
+		err := c.LaunchWith(cfg, testcluster.NodeOptions{Host: host}).Wait()
+		if _, rebuilt := errors.AsType[*cluster.RebuiltError](err); !rebuilt {
+			t.Errorf("the node ended with %v, want the name of another release", err)
+		}
+	})
+}
+
+func TestOperatorStartsTheRolloutOfARebuiltVersion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startBuilds(t, "0.9.0", "amd64/1")
+		first := c.Node(0)
+
+		c.launchBuild("b", "1.0.0", "amd64/2")
+		c.awaitLatest("the rollout has completed", completed)
+		c.MustStop(first)
+
+		request := admin.StartRequest{To: "1.0.0"}
+		if ro, err := c.Node(0).Admin().StartRollout(c.ctx, request); !errors.Is(err, segue.ErrRefused) {
+			t.Errorf("before the new build has joined, StartRollout() = %+v, %v; want a refusal", ro, err)
+		}
+
+		next, _ := c.launchAs("amd64/3", func() node.Config {
+			cfg := plain("c", "1.0.0")
+			cfg.NoAutoRollout = true
+
+			return cfg
+		})
+		c.WaitReady(next)
+
+		if ro, err := c.Node(0).Admin().StartRollout(c.ctx, request); err != nil || ro.To != next.Name().Release {
+			t.Errorf("StartRollout() = %+v, %v; want a rollout to %s", ro, err, next.Name())
+		}
+	})
 }

@@ -59,6 +59,7 @@ func (n *Node) openCluster(shared *core.Config, stored *storage.Config) error {
 	n.cluster, err = cluster.New(n.withCallbacks(cluster.Config{
 		Name:               n.name,
 		Claim:              n.claim,
+		FormerBuilds:       stored.FormerBuilds(),
 		Keys:               keys[0],
 		Accept:             keys[1:],
 		Cookies:            files,

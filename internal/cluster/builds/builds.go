@@ -5,9 +5,12 @@ package builds
 import (
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
+	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/internal/text/releasename"
 )
 
@@ -31,41 +34,78 @@ type Claim struct {
 // Rebuilt returns the name that the build gets if the given one belongs to another.
 func (c Claim) Rebuilt() string { return releasename.Rebuilt(c.Given, c.Build.ID) }
 
-// Resolve returns the release of a claim, and the list of builds that records it. A release of the given name that the list
-// lacks counts as another build if unlistedDiffer is set.
-func Resolve(t *ownership.Table, c Claim, unlistedDiffer bool) (release string, list []notes.Built) {
-	list = notes.Builds.Read(t).Value
-	sibling := -1 // the latest release of the same name and commit
+// A release without hosts is being deployed for joinTime after its first claim.
+const joinTime = 2 * time.Minute
+
+// A View is what a claim is resolved with.
+type View struct {
+	Table *ownership.Table
+	Now   time.Time
+	// Former has the releases of earlier clusters on a shared store. They count unless the table has a list.
+	Former []notes.Built
+	// Joined is set if the claimant is a member already, so that a host with its name is no sign of another build.
+	Joined bool
+}
+
+// Resolve returns the release of a claim, and the list of builds that records it.
+func (v View) Resolve(c Claim) (release string, list []notes.Built) {
+	note := notes.Builds.Read(v.Table)
+
+	list = note.Value
+	if !note.Found {
+		list = slices.Clone(v.Former)
+	}
+
+	sibling := -1 // the latest release that may have the same source
 
 	for i, b := range list {
 		switch {
 		case b.Given != c.Given:
 		case b.IDs[c.Build.Platform] == c.Build.ID:
 			return b.Release, list
-		case b.Commit == c.Build.Commit:
+		case b.Commit == c.Build.Commit && len(b.IDs) > 0 && (b.Commit != "" || v.current(&b)):
 			sibling = i
 		}
 	}
 
-	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, IDs: map[string]string{c.Build.Platform: c.Build.ID}}
-	listed := slices.ContainsFunc(list, func(b notes.Built) bool { return b.Release == c.Release || b.Given == c.Release })
-	deployed := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == c.Given || ro.Target() == c.Given })
+	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, At: v.Now.UnixMilli()}
+	own.IDs = map[string]string{c.Build.Platform: c.Build.ID}
 
 	switch {
 	case sibling >= 0 && list[sibling].IDs[c.Build.Platform] == "":
 		own.Release = list[sibling].Release
 		maps.Copy(own.IDs, list[sibling].IDs)
 		list = slices.Delete(list, sibling, sibling+1)
-	case listed, unlistedDiffer && c.Release == c.Given && (deployed || hosted(t, c.Given)):
+	case v.taken(list, c):
 		own.Release = c.Rebuilt()
 	}
 
 	for !notes.Builds.Fits(append(list, own)) && len(list) > 0 {
-		oldest := max(slices.IndexFunc(list, func(b notes.Built) bool { return !hosted(t, b.Release) }), 0)
+		oldest := max(slices.IndexFunc(list, func(b notes.Built) bool { return !hosted(v.Table, b.Release) }), 0)
 		list = slices.Delete(list, oldest, oldest+1)
 	}
 
 	return own.Release, append(list, own)
+}
+
+// current reports whether a release runs or is being deployed. Without a commit, nothing else suggests that a build belongs to it.
+func (v View) current(b *notes.Built) bool {
+	deployed := hosted(v.Table, b.Release) || v.Now.Sub(time.UnixMilli(b.At)) < joinTime
+
+	return deployed && rights.Read(v.Table).Recorded(b.Release).Standing != admin.Rejected
+}
+
+// taken reports whether the name that a claim proposes belongs to another build, which the list may lack.
+func (v View) taken(list []notes.Built, c Claim) bool {
+	if slices.ContainsFunc(list, func(b notes.Built) bool { return b.Release == c.Release || b.Given == c.Release }) {
+		return true
+	}
+
+	deployed := slices.ContainsFunc(v.Table.Rollouts, func(ro ownership.Rollout) bool {
+		return ro.From == c.Given || ro.Target() == c.Given
+	})
+
+	return !v.Joined && c.Release == c.Given && (deployed || hosted(v.Table, c.Given))
 }
 
 // hosted reports whether a release has a host among the members, running or not.

@@ -3,6 +3,7 @@ package builds_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
@@ -20,7 +21,7 @@ func claim(version, platform, id, commit string) builds.Claim {
 func record(t *testing.T, table *ownership.Table, c builds.Claim) string {
 	t.Helper()
 
-	release, list := builds.Resolve(table, c, true)
+	release, list := builds.View{Table: table, Now: time.Unix(1e9, 0)}.Resolve(c)
 	if err := notes.Builds.Set(t.Context(), notestest.NewLog(table), list); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/internal/store/diskstore"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core"
@@ -36,6 +37,15 @@ func (cfg *Config) FirstGeneration() func(context.Context) (uint64, error) {
 	}
 
 	return func(ctx context.Context) (uint64, error) { return durable.FirstGeneration(ctx, cfg.Store) }
+}
+
+// FormerBuilds returns the function that reads the builds of earlier clusters, or nil without a shared store.
+func (cfg *Config) FormerBuilds() func(context.Context) ([]notes.Built, error) {
+	if cfg.Policy.Storage != ownership.StorageShared {
+		return nil
+	}
+
+	return func(ctx context.Context) ([]notes.Built, error) { return durable.FormerBuilds(ctx, cfg.Store) }
 }
 
 // openStore returns the configured store, or opens the embedded one. It returns nil if no kind is durable.

@@ -178,11 +178,11 @@ func (g *Guard) Run(ctx context.Context) {
 			recorded = nil
 		}
 
-		return due != nil && (recorded == nil || !slices.Equal(due.rejected, recorded.rejected))
+		return due != nil && (recorded == nil || !slices.Equal(due.rejected, recorded.rejected) || due.builds.Newer(recorded.builds))
 	}
 
 	for g.Cluster.Until(ctx, changed) == nil && ctx.Err() == nil {
-		if err := g.record(ctx, due.rejected); err != nil {
+		if err := g.record(ctx, due); err != nil {
 			g.Log.DebugContext(ctx, "failed to record the build in service; will retry", "err", err)
 			clock.Pause(ctx, retryInterval)
 		} else {
@@ -210,7 +210,10 @@ func (g *Guard) onlyHolds() (holds bool) {
 }
 
 // A service is what the store must know while this release is in service.
-type service struct{ rejected []string }
+type service struct {
+	rejected []string
+	builds   notes.Note[[]notes.Built]
+}
 
 // serviceIn returns nil unless this release is approved and owns all shards.
 func (g *Guard) serviceIn(t *ownership.Table) *service {
@@ -225,13 +228,15 @@ func (g *Guard) serviceIn(t *ownership.Table) *service {
 		return nil
 	}
 
-	return &service{record.Barred()}
+	return &service{record.Barred(), notes.Builds.Read(t)}
 }
 
-// record writes this build to the store and to the note, and the rejected releases to the store.
-func (g *Guard) record(ctx context.Context, rejected []string) error {
+// record writes this build to the store and to the note, and the rest of the service to the store.
+func (g *Guard) record(ctx context.Context, s *service) error {
 	if g.Store != nil {
-		if err := errors.Join(g.Store.SetRejected(ctx, rejected), g.Store.SetBuild(ctx, string(g.own))); err != nil {
+		err := errors.Join(g.Store.SetBuilds(ctx, s.builds.Value), g.Store.SetRejected(ctx, s.rejected),
+			g.Store.SetBuild(ctx, string(g.own)))
+		if err != nil {
 			return fmt.Errorf("store: %w", err)
 		}
 	}

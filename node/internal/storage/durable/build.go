@@ -3,12 +3,15 @@ package durable
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -17,6 +20,9 @@ const buildKey = "b"
 
 // rejectedKey is the key, in a shared store's metadata, that lists rejected releases, one on each line.
 const rejectedKey = "r"
+
+// buildsKey is the key, in a shared store's metadata, that has the note [notes.Builds] as JSON.
+const buildsKey = "k"
 
 // awaitVerified returns once the store is known to be the cluster's, or with the reason why it is not.
 func (w *Writer) awaitVerified(ctx context.Context) error {
@@ -52,6 +58,43 @@ func (w *Writer) SetRejected(ctx context.Context, releases []string) error {
 	return w.setMeta(ctx, rejectedKey, strings.Join(releases, "\n"))
 }
 
+// SetBuilds records which builds the releases in a shared store's metadata stand for.
+func (w *Writer) SetBuilds(ctx context.Context, list []notes.Built) error {
+	text, err := json.Marshal(list)
+	if err != nil || len(list) == 0 {
+		return err
+	}
+
+	return w.setMeta(ctx, buildsKey, string(text))
+}
+
+// FormerBuilds returns the list of [Writer.SetBuilds], and an entry without builds for each other release that the store names. A
+// node reads it before it has a cluster.
+func FormerBuilds(ctx context.Context, s store.Reader) (list []notes.Built, err error) {
+	bound, err := s.Cluster(ctx)
+	if errors.Is(err, store.ErrFormat) || (err == nil && bound == store.Cluster{}) { // once it has joined, the node reports the former
+		return nil, nil
+	}
+
+	values := map[string]string{}
+
+	for _, key := range [...]string{buildsKey, buildKey, rejectedKey} {
+		if err == nil {
+			values[key], err = readMeta(ctx, s, key)
+		}
+	}
+
+	_ = json.Unmarshal([]byte(values[buildsKey]), &list) // without the list, the names below count as other builds
+
+	for name := range strings.FieldsSeq(values[rejectedKey] + " " + notes.BuildID(values[buildKey]).Release()) {
+		if !slices.ContainsFunc(list, func(b notes.Built) bool { return b.Release == name }) {
+			list = append(list, notes.Built{Release: name, Given: name})
+		}
+	}
+
+	return list, err
+}
+
 func (w *Writer) meta(ctx context.Context, key string) (string, error) {
 	if !w.shared() {
 		return "", nil
@@ -61,7 +104,12 @@ func (w *Writer) meta(ctx context.Context, key string) (string, error) {
 		return "", err
 	}
 
-	value, err := boundedReader{w.Store}.Get(ctx, metaShard, []byte(key))
+	return readMeta(ctx, w.Store, key)
+}
+
+// readMeta returns "" for a missing or damaged key.
+func readMeta(ctx context.Context, s store.Reader, key string) (string, error) {
+	value, err := boundedReader{s}.Get(ctx, metaShard, []byte(key))
 	if _, damaged := errors.AsType[*store.DamagedError](err); damaged || errors.Is(err, store.ErrNotFound) {
 		return "", nil
 	}

@@ -33,6 +33,7 @@ import (
 //	d                              present if a rebuild may have lost the keys below, until the next registration
 //	g                              the highest generation; see [FirstGeneration]
 //	i CLUSTER INCARNATION          written by each node that tries to make a shared store the cluster's; see [Writer.putIdentity]
+//	k                              the builds of recent releases; see [Writer.SetBuilds]
 //	l                              a heartbeat, in the shards above those of the positions; see [heartbeatKey]
 //	n NODE                         the incarnations of a node that have used the store
 //	r                              the rejected releases; see [Writer.Rejected]
