@@ -112,6 +112,7 @@ func (n *Node) rememberRelease(ctx context.Context, release string) {
 
 	text, _ := json.Marshal(builds.Claim{Build: n.claim.Build, Given: n.claim.Given, Release: release}) // strings always encode
 
+	//nolint:gosec // the operator chooses the directory
 	if err := os.WriteFile(filepath.Join(n.cfg.DataDir, buildFile), text, 0o600); err != nil {
 		n.log.WarnContext(ctx, "failed to store the name of this build's release", "err", err)
 	}

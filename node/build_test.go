@@ -149,7 +149,7 @@ func TestRestartOnAnotherBuildIsBackedUpFirst(t *testing.T) {
 				t.Fatalf("the backups are %+v, %v; want one of release 1.0.0", kept, err)
 			}
 
-			all := admin.KeptRestoreRequest{BackupRef: admin.BackupRef{BeforeRollout: c.wantRollouts(1)[0].Revision}, All: true}
+			all := admin.KeptRestoreRequest{BeforeRollout: c.wantRollouts(1)[0].Revision, All: true}
 			if _, err := c.Node(0).Admin().RestoreKept(c.ctx, all, nil); err != nil {
 				t.Fatal(err)
 			}

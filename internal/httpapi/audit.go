@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// announceTimeout is how long a request waits for each of its audit events to be committed.
+	// A request waits up to announceTimeout for each of its audit events to be committed.
 	announceTimeout = 3 * time.Second
 	// A request that repeats one without an outcome within repeatsWithin is not announced again.
 	repeatsWithin = 10 * time.Minute

@@ -16,9 +16,9 @@ import (
 
 // A Build identifies a program. It is part of the wire format.
 type Build struct {
-	ID       string `msgpack:"i"` // differs between platforms
-	Platform string `msgpack:"p"`
-	Commit   string `msgpack:"c"` // "" without version-control data
+	ID       string `json:"id" msgpack:"i"` // differs between platforms
+	Platform string `json:"platform" msgpack:"p"`
+	Commit   string `json:"commit" msgpack:"c"` // "" without version-control data
 }
 
 // A Simulated network also decides which build its node runs.
@@ -26,9 +26,9 @@ type Simulated interface{ Build() Build }
 
 // A Claim is a node's request to run as a release. It is part of the wire format.
 type Claim struct {
-	Build   Build  `msgpack:"b"`
-	Given   string `msgpack:"g"` // the name that the program and its settings give
-	Release string `msgpack:"r"` // Given, or a name that was derived from it
+	Build   Build  `json:"build" msgpack:"b"`
+	Given   string `json:"given" msgpack:"g"`   // the name that the program and its settings give
+	Release string `json:"release" msgpack:"r"` // Given, or a name that was derived from it
 }
 
 // Rebuilt returns the name that the build gets if the given one belongs to another.

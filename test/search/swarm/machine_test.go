@@ -89,12 +89,12 @@ type connection struct {
 
 var errOffline = fmt.Errorf("%w: connection refused", store.ErrUnavailable)
 
-func (c connection) Bind(ctx context.Context, cluster store.Cluster) error {
+func (c connection) Bind(ctx context.Context, to store.Cluster) error {
 	if c.offline.Load() {
 		return errOffline
 	}
 
-	return c.Store.Bind(ctx, cluster)
+	return c.Store.Bind(ctx, to)
 }
 
 func (c connection) Write(ctx context.Context, batches []store.Batch) error {

@@ -26,20 +26,20 @@ type protection struct {
 // a replica: in memory, with disks that lag by up to a second, and with the default, which waits for both disks.
 func (b *bench) mirror(ctx context.Context) error {
 	return b.watched(ctx, "mirror", func(ctx context.Context) (err error) {
-		rates := map[node.Durability]writeRate{}
+		rates := map[string]writeRate{}
 
 		for _, with := range [...]protection{
 			{name: "writes", durability: node.DurabilityOff},
 			{name: "async", durability: node.DurabilityAsync, redis: []string{"--appendonly", "yes", "--appendfsync", "everysec"}},
 			{name: "sync", durability: node.DurabilitySync, redis: []string{"--appendonly", "yes", "--appendfsync", "always"}},
 		} {
-			rates[with.durability], err = b.compareMirrored(ctx, with)
+			rates[with.name], err = b.compareMirrored(ctx, with)
 			if err != nil {
 				return err
 			}
 		}
 
-		b.compareWrites("mirror.sync", "async", rates[node.DurabilitySync], rates[node.DurabilityAsync])
+		b.compareWrites("mirror.sync", "async", rates["sync"], rates["async"])
 
 		return nil
 	})

@@ -26,6 +26,8 @@ func blockedDir(t *testing.T) string {
 }
 
 func TestFailedBackupHoldsUpARollout(t *testing.T) {
+	t.Parallel()
+
 	for name, remedy := range map[string]func(*site){
 		"repaired": func(s *site) { must(s.t, os.Remove(s.policy.Dir)) },
 		"skipped":  (*site).skipBackup,
