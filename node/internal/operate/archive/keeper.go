@@ -262,6 +262,14 @@ func (k *Keeper) HandOver(ctx context.Context) (release func(context.Context)) {
 
 	read, lastRead := k.partsRead.Load(), began
 
+	if len(files) > 0 { // of two nodes that stop together, the later one in the log must see that neither stays
+		_ = k.Cluster.Until(ctx, func(t *ownership.Table) bool {
+			m, member := t.Members[k.Cluster.ID()]
+
+			return m.Draining || !member
+		})
+	}
+
 	for len(files) > 0 {
 		s = k.survey(ctx)
 		awaited := slices.DeleteFunc(k.retention(s).kept(s.files()), func(f File) bool {
