@@ -31,8 +31,9 @@ var opClaim = op[claimBody, string]{code: codeClaim}
 // A claimBody is part of the wire format.
 type claimBody struct {
 	Claim  builds.Claim  `msgpack:"c"`
-	Former []notes.Built `msgpack:"f"` // from the sender's shared store
-	Unread bool          `msgpack:"u"` // the sender has a shared store, and has not read that list
+	Stored bool          `msgpack:"s"` // the sender has a shared store
+	Read   bool          `msgpack:"r"` // it has read Former there
+	Former []notes.Built `msgpack:"f"`
 }
 
 // serveClaim handles opClaim on the leader.
@@ -41,11 +42,15 @@ func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *claimBody) 
 		return nil, segue.ErrNoLeader
 	}
 
-	if err := c.whyUnformed(); err != nil || (q.Unread && !notes.Builds.Current(c).Found) {
+	needsFormer := false
+
+	c.machine.View(func(t *ownership.Table) { needsFormer = q.Stored && !q.Read && builds.NeedsFormer(t) })
+
+	if err := c.whyUnformed(); err != nil || needsFormer {
 		return new(""), err
 	}
 
-	release, err := c.recordBuild(ctx, q.Claim, builds.View{Former: q.Former})
+	release, err := c.recordBuild(ctx, q.Claim, builds.View{Stored: q.Stored, Former: q.Former})
 
 	return &release, err
 }
@@ -75,7 +80,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 		return nil
 	}
 
-	release, err := opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Unread: j.cfg.FormerBuilds != nil})
+	release, err := opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Stored: j.cfg.FormerBuilds != nil})
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
@@ -86,7 +91,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
 		}
 
-		release, err = opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Former: former})
+		release, err = opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Stored: true, Read: true, Former: former})
 	}
 
 	return j.acceptName(release, err)
@@ -141,7 +146,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 		return nil
 	}
 
-	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, builds.View{Joined: true})); err != nil {
+	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Stored: j.cfg.FormerBuilds != nil})); err != nil {
 		return fmt.Errorf("record the build: %w", err)
 	}
 

@@ -41,19 +41,26 @@ const joinTime = 2 * time.Minute
 type View struct {
 	Table *ownership.Table
 	Now   time.Time
-	// Former has the releases of earlier clusters on a shared store. They count unless the table has a list.
+	// Stored is set if the claimant has a shared store. Former then has the releases of earlier clusters on it, if [NeedsFormer].
+	Stored bool
 	Former []notes.Built
 	// Joined is set if the claimant is a member already, so that a host with its name is no sign of another build.
 	Joined bool
 }
 
+// NeedsFormer reports whether the list of builds may lack those that a shared store has.
+func NeedsFormer(t *ownership.Table) bool {
+	return !slices.ContainsFunc(notes.Builds.Read(t).Value, func(b notes.Built) bool { return b.Stored })
+}
+
 // Resolve returns the release of a claim, and the list of builds that records it.
 func (v View) Resolve(c Claim) (release string, list []notes.Built) {
-	note := notes.Builds.Read(v.Table)
+	list = notes.Builds.Read(v.Table).Value
 
-	list = note.Value
-	if !note.Found {
-		list = slices.Clone(v.Former)
+	for _, former := range slices.Backward(v.Former) {
+		if !slices.ContainsFunc(list, func(b notes.Built) bool { return b.Release == former.Release }) {
+			list = slices.Insert(list, 0, former)
+		}
 	}
 
 	sibling := -1 // the latest release that may have the same source
@@ -68,7 +75,7 @@ func (v View) Resolve(c Claim) (release string, list []notes.Built) {
 		}
 	}
 
-	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, At: v.Now.UnixMilli()}
+	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, At: v.Now.UnixMilli(), Stored: v.Stored}
 	own.IDs = map[string]string{c.Build.Platform: c.Build.ID}
 
 	switch {
