@@ -240,7 +240,47 @@ func decodeAccount(p backupfile.Process) (a *plainAccount, _ error) {
 		err = wire.Unmarshal(record.State, a, wire.Limits{})
 	}
 
+	if err == nil && a != nil && len(record.Piece) > 0 {
+		a.Entries, err = packedEntries(&record)
+	}
+
 	return a, err
+}
+
+// packedEntries merges the chunks of a sectioned account, which a node that only holds it saves as it has them.
+func packedEntries(record *handoff.Record) (entries map[string]entry, err error) {
+	type part struct {
+		State []byte `msgpack:"d"`
+	}
+
+	var chunks [][]byte
+	if packed := record.Ext["pieces"]; packed != nil {
+		err = wire.Unmarshal(packed, &chunks, wire.Limits{})
+	}
+
+	for _, encoded := range append(chunks, record.Piece) {
+		var chunk struct {
+			First bool   `msgpack:"f"`
+			State []byte `msgpack:"d"`
+			Alone []part `msgpack:"e"`
+		}
+
+		err = cmp.Or(err, wire.UnmarshalOpen(encoded, &chunk, wire.Limits{}))
+		if chunk.First || entries == nil {
+			entries = map[string]entry{}
+		}
+
+		for _, p := range append(chunk.Alone, part{chunk.State}) {
+			var some plainAccount
+			if len(p.State) > 0 {
+				err = cmp.Or(err, wire.Unmarshal(p.State, &some, wire.Limits{}))
+			}
+
+			maps.Copy(entries, some.Entries)
+		}
+	}
+
+	return entries, err
 }
 
 func (w *world) filesOf(m *machine) (complete, partial []string) {

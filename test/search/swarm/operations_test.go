@@ -175,6 +175,7 @@ func (w *world) backUpAndRestore() {
 	w.kill(0, w.machines...)
 	w.machines, w.database = nil, newDatabase()
 	w.release = w.nextRelease()
+	w.release.reuses = "" // neither the cluster nor its database knows an earlier build
 	w.oracle.restored(began)
 
 	for _, reg := range w.clients.registers {

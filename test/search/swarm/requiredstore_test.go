@@ -48,7 +48,6 @@ func (w *world) formBesideIgnoringNodes() {
 	w.machines = nil
 	w.releases++
 
-	w.release.reuses = "" // a new cluster knows no earlier build
 	ignoring := release{serial: w.releases, version: w.release.version, storage: pick(w.rand, embedded, w.leastStorage())}
 	required, strays := chance(w.rand, 50), w.provision(2, ignoring)
 

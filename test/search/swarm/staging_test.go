@@ -27,6 +27,7 @@ func withStaging(p plan) plan {
 // of its own also while that one is stopped.
 func (w *world) formStaging() {
 	m := &machine{name: "staging", release: w.release, expect: 1}
+	m.release.reuses = "" // no supervisor would start it again under another name
 	w.replaceDisk(m)
 
 	cfg := w.config(m, &run{name: m.name, release: m.release})

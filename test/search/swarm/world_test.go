@@ -123,7 +123,10 @@ func newWorld(t *testing.T, p plan) *world {
 func (w *world) form() { w.formWith(w.Nodes) }
 
 func (w *world) formWith(nodes int) {
-	w.release.reuses = "" // a new cluster knows no earlier build
+	if w.release.storage != shared {
+		w.release.reuses = "" // a new cluster knows no earlier build
+	}
+
 	founders := w.provision(nodes, w.release)
 
 	if nodes == 3 && !w.Grows {
