@@ -61,7 +61,7 @@ func (m *machine) sections(args ...string) (passed []string) {
 func TestScriptRunsEverySectionInOneCycle(t *testing.T) {
 	t.Parallel()
 
-	const turns, budget = 18, 60
+	const turns, budget = 16, 60
 
 	m := newMachine(t, nil)
 	table, _ := m.run("cat", ".ci/suites")
