@@ -107,6 +107,12 @@ func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) e
 	d.note("%s: %s -> %s %s after %.1f s, %d processes moved, pauses p50 %.2f ms, p99 %.2f ms, max %.2f ms", ph.name,
 		ro.From, ro.To, ro.Phase, took.Seconds(), ro.Ledger.Moved, ro.Ledger.PauseMS.P50, ro.Ledger.PauseMS.P99, ro.Ledger.PauseMS.Max)
 
+	if d.report.Bytes == 0 { // a rollout of mirrored processes sends no records that its ledger would count
+		if kept, err := c.Backups(ctx); err == nil && len(kept.Backups) > 0 {
+			d.report.Bytes = uint64(kept.Backups[len(kept.Backups)-1].Bytes)
+		}
+	}
+
 	if ro.Phase != admin.Completed && !ph.killed {
 		return &PhaseError{Name: ph.name, Rollout: ro}
 	}

@@ -18,8 +18,8 @@ type Report struct {
 	To    string `json:"to"`    // release
 	Nodes Nodes  `json:"nodes"`
 
-	Processes int    `json:"processes"` // number of campaigns, the processes of the donation example
-	Bytes     uint64 `json:"bytes"`     // size of the records that the first rollout moved
+	Processes int    `json:"processes"`       // number of campaigns, the processes of the donation example
+	Bytes     uint64 `json:"bytes,omitempty"` // size of the backup before the first rollout, if it has one
 
 	PowerLosses []PowerLoss `json:"power_losses,omitempty"`
 	// Answers compares how the old and the faulty release handled the same messages. It is set only with
@@ -182,10 +182,6 @@ func (r *Report) add(name string, took time.Duration, ro *admin.Rollout) {
 		Name: name, Result: ro.Phase, Seconds: took.Seconds(), Moved: l.Moved, Quarantined: l.Quarantined, Held: len(l.Held),
 		Lost: l.Lost,
 	})
-
-	if len(r.Phases) == 1 {
-		r.Bytes = l.Bytes
-	}
 
 	p := &r.PauseMS
 	*p = admin.PauseMS{

@@ -15,7 +15,7 @@ import (
 // rollout returns a rollout that moved two processes.
 func rollout(edit func(ro *admin.Rollout)) *admin.Rollout {
 	ro := &admin.Rollout{Phase: admin.Completed}
-	ro.Ledger = admin.Ledger{Moved: 2, Bytes: 2048, PauseMS: admin.PauseMS{P50: 0.5, P99: 2, P999: 3, Max: 4}}
+	ro.Ledger = admin.Ledger{Moved: 2, PauseMS: admin.PauseMS{P50: 0.5, P99: 2, P999: 3, Max: 4}}
 	edit(ro)
 
 	return ro
@@ -64,9 +64,9 @@ func TestReportInJSON(t *testing.T) {
 	t.Parallel()
 
 	r := newReport(Config{To: "1.0.1", Processes: 2}, 2)
-	r.Nodes = Nodes{Old: 3, New: 3}
+	r.Nodes, r.Bytes = Nodes{Old: 3, New: 3}, 2048
 	r.add("rollout", 1500*time.Millisecond, rollout(func(*admin.Rollout) {}))
-	r.add("undo", time.Second, rollout(func(ro *admin.Rollout) { ro.Ledger.PauseMS.P99, ro.Ledger.Bytes = 1, 9 }))
+	r.add("undo", time.Second, rollout(func(ro *admin.Rollout) { ro.Ledger.PauseMS.P99 = 1 }))
 
 	b, err := json.Marshal(r)
 	if err != nil {

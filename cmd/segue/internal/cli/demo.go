@@ -236,7 +236,7 @@ func (a *app) demoText(r *demo.Report) string {
 	s.Line("Releases", "%s -> %s -> %s -> %s, %d and %d nodes%s", r.From, r.To, r.From, r.To, r.Nodes.Old, r.Nodes.New, killed)
 
 	processes := phrase.Count(uint64(max(r.Processes, 0)))
-	if r.Bytes > 0 { // a sole node's successor is already its mirror, so their rollout sends no record
+	if r.Bytes > 0 {
 		processes += ", " + render.Bytes(r.Bytes)
 	}
 

@@ -66,7 +66,7 @@ func demoSmall(t *testing.T, programs string) {
 
 	// The demonstration fails by itself if a step stalls. A limit on all steps together would judge the machine's speed.
 	code := a.run(t.Context(), []string{
-		"demo", "--programs", programs, "--nodes", "2", "--processes", "60", "--requests-per-second", "200", "--to", "2.0.0",
+		"demo", "--programs", programs, "--nodes", "1", "--processes", "60", "--requests-per-second", "200", "--to", "2.0.0",
 		"--json", file, "--keep-logs", logs, "-o", "json",
 	})
 	if code != exitOK {
@@ -122,12 +122,12 @@ func demoSmall(t *testing.T, programs string) {
 		t.Errorf("phases (-want +got):\n%s", diff)
 	}
 
-	if r.Err() != nil || r.Timers.Fired != r.Timers.Set || r.Nodes != (demo.Nodes{Old: 2, New: 2}) {
+	if r.Err() != nil || r.Timers.Fired != r.Timers.Set || r.Nodes != (demo.Nodes{Old: 1, New: 1}) {
 		t.Errorf("the demonstration is not as promised: %v\n%s", r.Err(), b)
 	}
 
-	if found, err := filepath.Glob(filepath.Join(logs, "*.log")); err != nil || len(found) != 4 {
-		t.Errorf("the logs that were kept are %v, %v, want 4", found, err)
+	if found, err := filepath.Glob(filepath.Join(logs, "*.log")); err != nil || len(found) != 2 {
+		t.Errorf("the logs that were kept are %v, %v, want 2", found, err)
 	}
 }
 
