@@ -109,7 +109,7 @@ func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) e
 
 	if d.report.Bytes == 0 { // a rollout of mirrored processes sends no records that its ledger would count
 		if kept, err := c.Backups(ctx); err == nil && len(kept.Backups) > 0 {
-			d.report.Bytes = uint64(kept.Backups[len(kept.Backups)-1].Bytes)
+			d.report.Bytes = kept.Backups[len(kept.Backups)-1].Bytes
 		}
 	}
 
