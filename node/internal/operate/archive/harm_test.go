@@ -96,6 +96,13 @@ func TestFailedBackupHoldsUpARestore(t *testing.T) {
 
 		_, err = restore()
 		wantError(s.t, err, segue.ErrRefused, "segue backups skip")
+
+		must(s.t, os.Remove(s.policy.Dir))
+		s.Advance(16 * time.Minute)
+
+		if got := s.status(); got.Failure != "" || got.Newest == "" {
+			s.t.Errorf("status after the repair = %+v, want a new backup", got)
+		}
 	})
 }
 
