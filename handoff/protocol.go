@@ -162,7 +162,7 @@ type Ran = protocol.Ran
 type Peer = view.Peer
 
 // A ClientID identifies a client session. It has at most one request in flight per process,
-// and numbers its requests to each process consecutively from 1.
+// and numbers its requests to each process from 1.
 type ClientID = record.ClientID
 
 // The first bytes of the [ClientID] that a host makes. The values are part of the wire format.

@@ -107,6 +107,7 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 		return *new(R), err
 	}
 
+	q.ID = parent.RequestID(addr, h)
 	q.Identify(once)
 	q.Callers = parent.Callers
 	parent.Handler.NoteNestedCall(h)

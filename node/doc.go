@@ -29,7 +29,7 @@
 // Besides handlers, [NewKind] takes these options:
 //
 //   - Create and end processes: [Init], [Loader], [ExpireIdle], [OnActivate], [MaxActivations].
-//   - Handle failures: [Errors], [DefaultRetry], [Snapshots], [WhenLost].
+//   - Handle failures: [Errors], [DefaultRetry], [WhenLost].
 //   - Override the node's protection of state: [Mirrors], [Durable].
 //   - Serve live clients: [Stream.In], [Presence].
 //   - Rename the kind, or lock further schemas: [Alias], [WithSchemas].
@@ -85,8 +85,7 @@
 // By default, each write is synced to disk and mirrored before its reply. If protection is turned off, or if
 // every disk with a copy is lost, processes can be lost. The loss is reported, and calls
 // to them fail until an operator accepts it or [WhenLost] lets them restart. A handler that
-// panics poisons its process, unless it is durable, has a mirror or its kind has [Snapshots]; a
-// query that panics fails only that call. A handler that crashes the program may crash
+// panics fails only its turn. A handler that crashes the program may crash
 // further nodes, because its message is retried: Segue gives up after two crashes, or after five
 // for the timers and sent messages of a durable kind.
 package node

@@ -177,8 +177,7 @@ func WhenLost(o OnLost) KindOption {
 // Mirrors sets the number of mirrors of each process, 0 or 1. A mirror is a second node that
 // stores each change before it is acknowledged, and takes over if the owner fails. Every write
 // waits for it. Mirroring is per shard: if a shard has a process of a mirrored kind, all of
-// its processes are mirrored. Unless the kind is durable, it also takes [Snapshots], so that it
-// survives a handler panic while its mirror is unavailable. It overrides [Config].Mirrors.
+// its processes are mirrored. It overrides [Config].Mirrors.
 func Mirrors(n int) KindOption {
 	return func(k *Kind) {
 		k.def.Mirrors, k.def.MirrorsSet = n, true
@@ -186,19 +185,6 @@ func Mirrors(n int) KindOption {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: %d mirrors, want 0 or 1", k.def.Name, n))
 		}
 	}
-}
-
-// Snapshots lets a process survive a handler panic without a mirror, by restoring its state
-// from before the turn. Otherwise the process is poisoned until an operator corrects its state. Fields
-// that are not encoded, such as those tagged `msgpack:"-"`, are zero after a restore, as after a
-// handoff.
-//
-// The state is encoded before each turn that may change it. That takes about 50 µs for 64 KiB,
-// and the copy stays in memory during the turn. For a section.Map, only the entries that the
-// turn changes are saved. Queries have no overhead. A state that cannot be encoded has no
-// snapshot.
-func Snapshots() KindOption {
-	return func(k *Kind) { k.def.Snapshot = true }
 }
 
 // NonBlocking declares that the kind's handlers return promptly: they do no I/O, make no calls

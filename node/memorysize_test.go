@@ -116,7 +116,7 @@ func TestOversizedProcessIsWritableUnlessItGrows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var limit atomic.Uint64
 
-		cfg := scrollConfig(node.Snapshots())
+		cfg := scrollConfig()
 		cfg.Memory = func() (_, _ uint64) { return 4 << 20, limit.Load() }
 		c := newNodes(t, cfg)
 		n, line := c.Node(0), inscription{Lines: 1, Bytes: 32 << 10}
@@ -224,7 +224,7 @@ func TestOneLargeValueDoesNotMakeAProcessOversized(t *testing.T) {
 func TestLargeProcessNeedsRoomForItsCopies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := scrollConfig(node.Snapshots())
+		cfg := scrollConfig()
 		mib := limitedTo100MiB(&cfg)
 		c := newNodes(t, cfg)
 		n := c.Node(0)

@@ -116,7 +116,7 @@ func TestInlineFailuresAreContained(t *testing.T) {
 					t.Errorf("a call to itself = %v, want %v", err, segue.ErrCallCycle)
 				}
 			}
-		}, node.NonBlocking(), node.Snapshots())}})
+		}, node.NonBlocking())}})
 		n := c.Node(0)
 
 		if _, err := tryStunt(c.ctx, n, "counter/1", "panic"); !errors.Is(err, segue.ErrPoisoned) {

@@ -50,8 +50,8 @@ func TestPlanShowsChangedOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var server mailServer
 
-		old := server.kinds(node.ExpireIdle(72*time.Hour), node.Snapshots())
-		next := server.kinds(node.ExpireIdle(72*time.Second), node.Snapshots(), retryEvery(time.Second, 3),
+		old := server.kinds(node.ExpireIdle(72 * time.Hour))
+		next := server.kinds(node.ExpireIdle(72*time.Second), retryEvery(time.Second, 3),
 			node.WithLimits(handoff.Limits{Mailbox: 10, Once: 1024}))
 		c := newNodes(t, node.Config{Shards: 2, Kinds: old},
 			node.Config{Release: "1.0.1", Kinds: append(next, counterKind()), Durability: node.DurabilitySync, DataDir: t.TempDir()})

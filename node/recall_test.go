@@ -66,15 +66,14 @@ func takenBack(t *testing.T, err error) {
 	}
 }
 
-// A process with a mirror, or with snapshots, survives a handler that panics, and a timer
+// A process with or without a mirror survives a handler that panics, and a timer
 // that does so fires once.
 func TestPanicIsTakenBack(t *testing.T) {
 	t.Parallel()
 
 	for name, options := range map[string][]node.KindOption{
-		"mirror":    {node.Mirrors(1)},
-		"snapshots": {node.Snapshots()},
-		"both":      {node.Mirrors(1), node.Snapshots()},
+		"mirror": {node.Mirrors(1)},
+		"alone":  nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
-// A RetryPolicy says how often a timer or a sent message runs if its handler returns an error.
+// A RetryPolicy says how often a timer or a sent message runs if its turn fails.
 // With the zero value it runs ten times within about eight minutes.
 type RetryPolicy struct {
 	// Attempts limits the runs, including the first. After the last, the message becomes a
@@ -22,19 +22,12 @@ type RetryPolicy struct {
 	MaxDelay time.Duration
 }
 
-const (
-	defaultRetryAttempts = 10
-	defaultRetryDelay    = time.Second
-	defaultRetryMaxDelay = 5 * time.Minute
-)
-
-// Retry runs the handler again if it returns an error for a timer or a message from [Turn.Send].
-// Without it, such an error is only logged and counted. Calls are not retried, since their caller
-// receives the error.
+// Retry sets the policy for a timer or a message from [Turn.Send] whose turn fails. Without it, the kind's [DefaultRetry] or the zero
+// policy applies. An error that the kind declares is an answer, and is not retried. Nor is a call, whose caller receives the error.
 //
-// The effects of a failed attempt are kept, so do what can fail before changing the state. A
-// pending retry is part of the process and moves with it. Other messages run meanwhile, including
-// later ones from the same sender. Canceling or replacing a timer also cancels its retry.
+// A failed turn is undone, but its effects on other systems repeat; set Attempts to 1 if they must not. A pending retry is part of the
+// process and moves with it. Other messages run meanwhile, including later ones from the same sender. Canceling or replacing a timer also
+// cancels its retry.
 func Retry(p RetryPolicy) MessageOption {
 	return func(e *evolution) { e.retry = &p }
 }
@@ -77,9 +70,10 @@ func (p RetryPolicy) resolve() (*kind.RetryPolicy, error) {
 		return nil, fmt.Errorf("MaxDelay %v is shorter than Delay %v", p.MaxDelay, p.Delay)
 	}
 
-	most := cmp.Or(p.MaxDelay, max(p.Delay, defaultRetryMaxDelay))
+	usual := kind.DefaultRetry()
+	most := cmp.Or(p.MaxDelay, max(p.Delay, usual.MaxDelay))
 
 	return &kind.RetryPolicy{
-		Attempts: cmp.Or(p.Attempts, defaultRetryAttempts), Delay: cmp.Or(p.Delay, min(defaultRetryDelay, most)), MaxDelay: most,
+		Attempts: cmp.Or(p.Attempts, usual.Attempts), Delay: cmp.Or(p.Delay, min(usual.Delay, most)), MaxDelay: most,
 	}, nil
 }

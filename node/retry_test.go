@@ -341,7 +341,7 @@ func TestPanicInARetryLeavesADeadLetter(t *testing.T) {
 		server.panics.Store(true)
 		c.Advance(10 * time.Second)
 		wantDeadMail(t, c.Node(0), 2, "out of stamps")
-	}, retryEvery(5*time.Second, 3), node.Snapshots())
+	}, retryEvery(5*time.Second, 3))
 }
 
 func TestRetriesBeyondTheLimitStayWithTheirSender(t *testing.T) {

@@ -164,12 +164,12 @@ func TestSendRefuses(t *testing.T) {
 			t.Errorf("a query sends a message: %v", err)
 		}
 
-		many := spend{To: make([]string, node.MaxSent+1)}
+		many := spend{To: make([]string, 20_000)}
 		for i := range many.To {
 			many.To[i] = fmt.Sprintf("wallet/%d", i)
 		}
 
-		if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", many); err == nil || !strings.Contains(err.Error(), "1024") {
+		if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", many); err == nil || !strings.Contains(err.Error(), "several turns") {
 			t.Errorf("%d messages in a turn: %v, want an error with the limit", len(many.To), err)
 		}
 	})

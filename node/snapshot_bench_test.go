@@ -36,26 +36,20 @@ func sheet(size int, options ...node.KindOption) node.Kind {
 	)...)
 }
 
-// BenchmarkSnapshots measures writes to states of several sizes, with and without snapshots. An album keeps its
-// state in a container.
+// BenchmarkSnapshots measures writes to unprotected states of several sizes. An album keeps its state in a container.
 func BenchmarkSnapshots(b *testing.B) {
-	for _, c := range []struct {
-		name    string
-		options []node.KindOption
-	}{{"without", nil}, {"with", []node.KindOption{node.Snapshots()}}} {
-		for _, size := range []int{8, 1 << 10, 64 << 10} {
-			n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{sheet(size, c.options...)}}).Node(0)
-			b.Run(fmt.Sprintf("%s/bytes=%d", c.name, size), func(b *testing.B) { calls(b, n, 1, increment) })
-		}
-
-		n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterKind(), albumKind(c.options...)}}).Node(0)
-		fillAlbum(b, n, "album/1", 4096)
-		b.Run(c.name+"/album of 16 MiB", func(b *testing.B) {
-			calls(b, n, 1, func(ctx context.Context, n *testcluster.Node, _ string) error {
-				_, err := node.Call[int64](ctx, n.Node, "album/1", jot{Page: 7})
-
-				return err
-			})
-		})
+	for _, size := range []int{8, 1 << 10, 64 << 10} {
+		n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{sheet(size)}}).Node(0)
+		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) { calls(b, n, 1, increment) })
 	}
+
+	n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterKind(), albumKind()}}).Node(0)
+	fillAlbum(b, n, "album/1", 4096)
+	b.Run("album of 16 MiB", func(b *testing.B) {
+		calls(b, n, 1, func(ctx context.Context, n *testcluster.Node, _ string) error {
+			_, err := node.Call[int64](ctx, n.Node, "album/1", jot{Page: 7})
+
+			return err
+		})
+	})
 }

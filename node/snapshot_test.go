@@ -34,7 +34,7 @@ func TestPanicOfLargeProcess(t *testing.T) {
 			pages   = 600
 		)
 
-		kinds := []node.Kind{albumKind(node.Snapshots(), tearing())}
+		kinds := []node.Kind{albumKind(tearing())}
 		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Kinds: kinds, Release: "1.0.1"})
 		operator := c.Node(0).Admin()
 
@@ -74,7 +74,7 @@ func TestPanicOfLargeProcess(t *testing.T) {
 func TestPanicAfterAMove(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		kinds := []node.Kind{shakyKind(new(atomic.Int64), node.Snapshots())}
+		kinds := []node.Kind{shakyKind(new(atomic.Int64))}
 		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Release: "1.0.1", Kinds: kinds})
 
 		mustCall[sum](t, c.Node(0), "counter/1", add{By: 5})
@@ -94,7 +94,7 @@ func TestPanicWithoutSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type note struct{ Self *note }
 
-		kind := node.NewKind(schema.MustDefine[note]("note", 1), node.Snapshots(),
+		kind := node.NewKind(schema.MustDefine[note]("note", 1),
 			node.On("write", func(_ *node.Turn, s *note, m text) (struct{}, error) {
 				s.Self = s
 				if m.Text == "panic" {

@@ -137,7 +137,7 @@ func TestOversizedStateSurvivesAStop(t *testing.T) {
 }
 
 func TestOversizedStateSurvivesAPanic(t *testing.T) {
-	for name, option := range map[string]node.KindOption{"snapshot": node.Snapshots(), "mirror": node.Mirrors(1)} {
+	for name, option := range map[string]node.KindOption{"alone": node.Mirrors(0), "mirror": node.Mirrors(1)} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newFaultyNodes(t)

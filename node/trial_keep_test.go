@@ -33,7 +33,7 @@ func TestAKeptDeadLetterOutlastsAReleaseWithoutAPolicy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &mailTrial{}
 			m.good.panics.Store(panics)
-			m.nodes = newNodes(t, node.Config{Shards: 2, Kinds: m.good.kinds(node.Snapshots())},
+			m.nodes = newNodes(t, node.Config{Shards: 2, Kinds: m.good.kinds()},
 				node.Config{Release: "1.0.1", Kinds: m.bad.kinds(retryEvery(time.Second, 2))})
 			m.rollout = m.bake(m.Node(0).Admin(), "1.0.1")
 

@@ -134,7 +134,7 @@ func TestFailuresThatRecurOnTheNextReleaseAreSettledAsWithoutATrial(t *testing.T
 				end(m)
 				m.Advance(time.Minute)
 				wantDeadMail(t, m.Node(0), deadLetters, "")
-			}, node.Snapshots()) // in a poisoned process, the further messages would wait for its repair
+			})
 		})
 	}
 }

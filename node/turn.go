@@ -19,15 +19,8 @@ type Turn host.Turn
 // MaxTimers is the maximum number of timers of one process.
 const MaxTimers = host.MaxTimers // 1024
 
-const (
-	// MaxSent is the maximum number of undelivered messages in a process's outbox.
-	MaxSent = host.MaxSent // 1024
-	// MaxSentBytes is the maximum total size of those messages.
-	MaxSentBytes = host.MaxSentBytes // 1 << 20
-)
-
-// MaxDeadLetterBytes is the size of a process's dead letters at which [Turn.Send] refuses
-// further messages. Dead letters are never evicted.
+// MaxDeadLetterBytes is the size of a process's dead letters at which its failed timers and messages keep being retried instead of
+// becoming further ones. Dead letters are never evicted.
 const MaxDeadLetterBytes = host.MaxDeadLetterBytes // 4 << 20
 
 // Address returns the process's address. It has the kind's primary name, even if the caller
@@ -59,7 +52,8 @@ func (t *Turn) Log() *slog.Logger { return (*host.Turn)(t).Log() }
 
 // After sets a timer that sends the process a message once, after d. It is the untyped form of [Handle.After],
 // which most code should use. The timer moves with the process, takes effect when the turn ends, and replaces any
-// timer with the same ID. It is dropped if its handler panics or crashes two nodes.
+// timer with the same ID. In its turn, [Turn.Now] has advanced by at least d. Timers that are due together fire in the order in
+// which they were set. If its turn fails, it is retried (see [Retry]). It becomes a dead letter if it crashes two nodes.
 //
 // After returns an error if the message has no handler or cannot be encoded, if the process
 // has too many timers, or if it is called from a query or after the handler has returned.
@@ -69,8 +63,8 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 
 // Every is [Turn.After] for a timer that repeats until it is canceled or replaced. It is the untyped form of
 // [Handle.Every], which most code should use. The period is at least a millisecond, and the first tick comes after
-// one period. Ticks that are missed while the process is busy or unavailable are merged into one. A recovered
-// panic does not stop the timer.
+// one period. Ticks that are missed while the process is busy or unavailable are merged into one. A failed
+// tick is retried until the next one replaces it.
 func (t *Turn) Every(id string, period time.Duration, message any) error {
 	return (*host.Turn)(t).Every(id, period, message)
 }
@@ -100,8 +94,11 @@ func (t *Turn) End() { (*host.Turn)(t).End() }
 // discards it with "segue dead-letters".
 //
 // Send returns an error if the address or its kind is unknown, if the message is a query, has
-// no handler or cannot be encoded, if the outbox is full, or if it is called from a query or
-// after the handler has returned.
+// no handler or cannot be encoded, or if it is called from a query or after the handler has returned.
+//
+// An outbox holds 4 MiB, of which one receiver may use as much as remains free. Beyond that, Send fails with [segue.ErrMailboxFull].
+// Return that error to undo the turn: a caller may then try again, and a timer or sent message waits. A broadcast may skip the receiver
+// instead. If the messages of the turn would not fit an empty outbox, the error is [segue.ErrTooLarge].
 func (t *Turn) Send(address string, message any) error { return (*host.Turn)(t).Send(address, message) }
 
 // Deadline returns when the caller stops waiting for this turn. It reports false for a timer.
@@ -110,7 +107,8 @@ func (t *Turn) Deadline() (time.Time, bool) { return (*host.Turn)(t).Deadline() 
 // Context returns a context for the handler's blocking operations. It carries the turn's span
 // if the caller is traced. Until the handler returns, a [Call] with it inherits
 // [Turn.Deadline], and fails at once with [segue.ErrCallCycle] if its target is waiting for
-// this turn.
+// this turn. Such a call takes effect once even if the turn is repeated or retried, provided that the turn
+// makes its calls of one message to one process in the same order. Undoing the turn does not undo the call.
 //
 // The context itself is never canceled, so that a caller's timeout cannot interrupt an
 // external write. Give other I/O a deadline.

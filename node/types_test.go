@@ -47,7 +47,7 @@ type agenda struct {
 func agendaConfig(release string) node.Config {
 	state := schema.MustDefine[agenda]("agenda", 1, schema.AfterLoad(func(a *agenda) error { a.count = a.Slots.Len(); return nil }))
 
-	return node.Config{Release: release, Shards: 1, Kinds: []node.Kind{node.NewKind(state, node.Snapshots(),
+	return node.Config{Release: release, Shards: 1, Kinds: []node.Kind{node.NewKind(state,
 		node.On("fill", func(t *node.Turn, a *agenda, slots *wrapperspb.Int64Value) (struct{}, error) {
 			a.Note.fault, a.Due = t.Key(), time.Date(2026, 3, 6, 21, 0, 0, 0, time.FixedZone("EST", -5*3600))
 			a.Host = new("a")

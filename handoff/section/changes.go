@@ -50,8 +50,9 @@ func (c *Changes) End() {
 func (c *content[K, V]) record() (end func()) {
 	if !c.followed() {
 		c.follow(false)
+		b := c.tracker
 
-		return c.unfollow
+		return func() { b.of.(container).unfollow() } // [Past.Restore] may have moved the container
 	}
 
 	b, pending := c.tracker, c.tracker.changed

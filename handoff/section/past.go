@@ -1,6 +1,7 @@
 package section
 
 import (
+	"iter"
 	"maps"
 	"reflect"
 )
@@ -11,7 +12,6 @@ import (
 // Unsupported: only Segue's own packages may use it.
 type Past struct {
 	layout *Layout
-	state  any
 	of     []past // one snapshot per container
 }
 
@@ -19,14 +19,17 @@ type Past struct {
 type past interface {
 	// end stops saving entries.
 	end()
-	// restore ends the snapshot, and overwrites the given container with the original content.
+	// changes copies the entries that were set since the snapshot into an empty container, and reports whether any entry was
+	// set or deleted.
+	changes(into container) bool
+	// restore ends the snapshot, empties its container, and overwrites the given one with the original content.
 	restore(to container)
 }
 
 // Keep takes a snapshot of a state's containers, which lasts until [Past.End] or
 // [Past.Restore].
 func (l *Layout) Keep(state any) *Past {
-	p := &Past{layout: l, state: state, of: make([]past, len(l.fields))}
+	p := &Past{layout: l, of: make([]past, len(l.fields))}
 	for i := range l.fields {
 		p.of[i] = l.alone(state, i).keep()
 	}
@@ -41,17 +44,23 @@ func (p *Past) End() {
 	}
 }
 
-// Restore rolls back the containers of the state that was passed to [Layout.Keep], overwrites its other fields
-// with those of root, and returns it. The argument root has the state's type and must not be used afterwards.
-// Change tracking continues on the returned state.
-func (p *Past) Restore(root any) any {
+// Changes returns a state with only the entries that were set since the snapshot, and reports whether any entry was set or deleted.
+func (p *Past) Changes() (set any, changed bool) {
+	set = reflect.New(p.layout.typ).Interface()
+
+	for i, c := range p.of {
+		changed = c.changes(p.layout.fields[i].in(set)) || changed
+	}
+
+	return set, changed
+}
+
+// Restore moves the containers of the state that was passed to [Layout.Keep] into root, as they were then. The argument has the
+// state's type. Change tracking continues on it.
+func (p *Past) Restore(root any) {
 	for i, c := range p.of {
 		c.restore(p.layout.fields[i].in(root))
 	}
-
-	reflect.ValueOf(p.state).Elem().Set(reflect.ValueOf(root).Elem())
-
-	return p.state
 }
 
 // mapSnapshot implements [past] for a [Map].
@@ -103,13 +112,34 @@ func (e *mapSnapshot[K, V]) end() {
 	}
 }
 
+func (e *mapSnapshot[K, V]) changes(into container) bool {
+	set := e.of.same(into)
+	if e.of.tracker != e.tracker { // a handler has replaced the container
+		set.adopt(e.of)
+
+		return true
+	}
+
+	for _, keys := range [...]iter.Seq[K]{maps.Keys(e.was.entries), maps.Keys(e.fresh)} {
+		for k := range keys {
+			if _, there := e.of.entries[k]; there {
+				e.of.copyTo(set, k)
+			}
+		}
+	}
+
+	return len(e.was.entries)+len(e.fresh) > 0
+}
+
 func (e *mapSnapshot[K, V]) restore(to container) {
 	e.end()
 
 	e.all.overlay(&e.was, maps.Keys(e.fresh))
 	if e.tracker.changed == nil {
 		e.all.tracker = nil
+	} else {
+		e.tracker.of = to
 	}
 
-	*e.of.same(to) = e.all
+	*e.of, *e.of.same(to) = content[K, V]{}, e.all
 }

@@ -37,7 +37,8 @@ func TestRestore(t *testing.T) {
 			if r.IntN(3) > 0 {
 				past.End()
 			} else {
-				past.Restore(&shelf{Title: before.Title})
+				s = &shelf{Title: before.Title}
+				past.Restore(s)
 
 				if diff := cmp.Diff(before, plain(s)); diff != "" {
 					t.Fatalf("seed %d: what came back differs (-want +got):\n%s", seed, diff)
@@ -85,7 +86,7 @@ func TestKeepManyChangeFew(t *testing.T) { // not parallel: it counts the whole 
 	s.Lines.Set(7, 8)
 	s.Lines.Delete(8)
 	s.Lines.Set(-1, 1)
-	past.Restore(l.Root(&s))
+	past.Restore(&s)
 	runtime.ReadMemStats(&after)
 
 	if size := after.TotalAlloc - before.TotalAlloc; size > 10_000 {

@@ -76,7 +76,7 @@ func rooms() node.Kind {
 
 	readBans := func(_ *node.Turn, r *room, _ struct{}) (summary, error) { return summary{Members: r.Banned}, nil }
 
-	return node.NewKind(state, node.Snapshots(), node.Errors(segue.DeclareError("rude", http.StatusTooManyRequests, errRude)),
+	return node.NewKind(state, node.Errors(segue.DeclareError("rude", http.StatusTooManyRequests, errRude)),
 		chat.In(func(r *room) *node.EventLog[line] { return &r.Chat }, node.Retention{Count: 100}),
 		public.In(func(r *room) *node.EventLog[line] { return &r.Chat }, node.Retention{Count: 100}),
 		audit.In(func(r *room) *node.EventLog[line] { return &r.Audit }, node.Retention{Count: 100}),

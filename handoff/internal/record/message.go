@@ -3,7 +3,7 @@ package record
 import "github.com/segue-cluster/segue"
 
 // A ClientID identifies a client session. It has at most one request in flight per process,
-// and numbers its requests to each process consecutively from 1. The first byte is the type of
+// and numbers its requests to each process from 1. The first byte is the type of
 // client.
 type ClientID [16]byte
 

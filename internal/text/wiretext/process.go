@@ -72,3 +72,15 @@ const (
 
 // Begins reports whether a dead letter's reason starts with d.
 func (d Doubt) Begins(reason string) bool { return strings.HasPrefix(reason, string(d)) }
+
+const waitsFor = "; it waits for the queues "
+
+// WaitsFor ends the refusal of a sent message whose receiver cannot send. The tags, without spaces, stand for processes.
+func WaitsFor(tags []string) string { return waitsFor + strings.Join(tags, " ") }
+
+// CutWaitsFor reverses [WaitsFor].
+func CutWaitsFor(detail string) (cause string, tags []string) {
+	cause, list, _ := strings.CutLast(detail, waitsFor)
+
+	return cause, strings.Fields(list)
+}

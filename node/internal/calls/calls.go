@@ -133,6 +133,7 @@ func (s *Subsystem) addOutbox(c *core.Subsystem, p *process.Subsystem) {
 	messages, timers := outbox.NewScheduler(s.Outbox), outbox.NewDispatcher(s.Outbox.RetryTimers)
 
 	p.Host.OutboxReady = messages.Notify
+	p.Host.WaitsFor = messages.WaitsFor
 	p.Host.RetryTimers = timers.Notify
 	p.Host.SuspectActivation = s.Probation.Suspect
 	p.Host.CrashMarker = s.Probation.Marker

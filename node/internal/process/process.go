@@ -152,7 +152,7 @@ func limitConcurrency(hooks *host.Hooks, p *memlimit.Processors, functions int) 
 
 // countFailures sets the hooks that count failed timers, sent messages and activations.
 func countFailures(hooks *host.Hooks, m *metrics.Metrics) {
-	for _, outcome := range [...]host.Failure{host.Retried, host.DeadLettered, host.Dropped, host.Kept} {
+	for _, outcome := range [...]host.Failure{host.Retried, host.DeadLettered, host.Dropped} {
 		m.Failures.WithLabelValues(string(outcome)) // a series must exist at 0 for its first increase to show
 	}
 

@@ -292,7 +292,6 @@ func (s *Subsystem) newGates(cfg *Config, c *core.Subsystem, p *process.Subsyste
 
 	p.Host.Observe(host.Observer{
 		Ending: func(shard segue.ShardID, addr segue.Address) { ends[addr.Kind].Succeed(shard) },
-		Slowed: meter.Excuse,
 	})
 
 	evaluator := &gates.Evaluator{

@@ -156,7 +156,6 @@ func (s *Subsystem) addWriter(cfg *Config, target store.Store, c *core.Subsystem
 	w.Committed = c.Metrics.ObserveStore(w.Lag, w.Fault)
 	w.Repaired = c.Metrics.ObserveRepairs(durable.FromMemory, durable.FromPeer, durable.FromFile)
 	s.Writer, s.Flush = w, w.Flush
-	p.Host.Stored = w.Fetch
 
 	if s.file != nil {
 		c.Metrics.ObserveStoreSize(s.file.Size)
@@ -195,11 +194,10 @@ func (s *Subsystem) addColdStart(c *core.Subsystem, p *process.Subsystem) {
 	c.AddLoop(s.ColdStart.Run)
 }
 
-// addRecall builds the components that restore a process from its mirror or its store after a panic or a hang.
+// addRecall builds the components that restore a process from its mirror or its store after a hang.
 func (s *Subsystem) addRecall(c *core.Subsystem, p *process.Subsystem) {
 	service := &recall.Service{Cluster: c.Cluster, Host: p.Host, Offers: c.Offers, Lifecycle: c.Lifecycle, Peers: c.Peers}
 	s.Rescuer = recall.NewRescuer(service, s.Writer, c.Log, c.CallTimeout, c.HandoffTimeout)
-	p.Host.Recall = service.Fetch
 
 	recall.OpRecall.Handle(c.Mux, service.Serve)
 	c.AddLoop(s.Rescuer.Run)

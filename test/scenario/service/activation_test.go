@@ -180,7 +180,7 @@ func TestHooksOnOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l hookLog
 
-		cfg := release("1.0.0", l.option(), node.Snapshots())
+		cfg := release("1.0.0", l.option())
 		cfg.Name = "only"
 		cfg.DataDir = t.TempDir()
 		cfg.Checkpoint = true

@@ -166,7 +166,7 @@ func TestPanickingReleaseLosesNoWrite(t *testing.T) {
 	t.Run("snapshots alone", func(t *testing.T) {
 		onSite(t, false, func(_ *testing.T, s *site) {
 			s.volatile = true
-			rollBackBadRelease(s, 0, node.Snapshots())
+			rollBackBadRelease(s, 0)
 		})
 	})
 }

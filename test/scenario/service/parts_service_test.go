@@ -166,7 +166,6 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[purse[A]], till *schema.K
 			}, retried(1)...),
 			node.Query("total", func(_ *node.Turn, w *purse[A], _ struct{}) (total, error) { return total{w.Amount.cents()}, nil })),
 		node.NewKind(till,
-			node.Snapshots(), // a till that has kept a gift exists, and a panic would poison it
 			node.OnActivate(func(_ context.Context, key string, _ *total) (func(node.Reason), error) {
 				if "till/"+key == closedTill && !s.repaired.Load() {
 					return nil, errDown

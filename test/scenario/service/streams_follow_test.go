@@ -152,7 +152,7 @@ func TestEventsOfARolledBackTurnAreNotDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.Volatile(seguetest.New(t))
 
-		v := oldChat(node.Retention{Count: 2}, node.Snapshots())
+		v := oldChat(node.Retention{Count: 2})
 		n := c.Start(v.Config)
 		v.post(t, n, 1)
 

@@ -148,7 +148,7 @@ func TestMembersStayUnderLoad(t *testing.T) {
 func TestAPanicAffectsOnlyItsMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, v := testcluster.Volatile(seguetest.New(t)), oldChat(plenty, node.Snapshots())
+		c, v := testcluster.Volatile(seguetest.New(t)), oldChat(plenty)
 		n := c.Start(v.Config)
 
 		// All four followers wait for the process to exist, and then join in one batch.

@@ -49,7 +49,7 @@ func (w *world) withReminderKind(r *run, kinds []node.Kind) []node.Kind {
 		idle = time.Second
 	}
 
-	options := []node.KindOption{w.mirrorOption(), node.Snapshots(), node.ExpireIdle(idle)}
+	options := []node.KindOption{w.mirrorOption(), node.ExpireIdle(idle)}
 	if w.Retries {
 		options = append(options, node.DefaultRetry(node.RetryPolicy{Attempts: 2, Delay: 100 * time.Millisecond}))
 	}

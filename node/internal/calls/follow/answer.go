@@ -102,7 +102,7 @@ func (s *Service) Answer(ctx context.Context, t Topic, query *router.Request) (h
 		case a.Head != 0:
 			err = s.Router.Offer(query, &q.Query, a.Head)
 		case a.Reply.Code != "":
-			err = kind.ReplyError(k, &a.Reply)
+			err = kind.ReplyError(s.Names, t.Addr.Kind, &a.Reply)
 		default:
 			return a.Reply.Body, a.At, nil
 		}

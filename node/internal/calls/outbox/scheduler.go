@@ -22,6 +22,9 @@ const (
 // maxPasses limits the senders whose outboxes are read or updated concurrently.
 const maxPasses = 1024
 
+// pausePerMessage spaces the passes over a long outbox, so that the time spent on listing it does not grow with its length.
+const pausePerMessage = 10 * time.Microsecond
+
 // maxPassDelay is how long deliveries continue while their sender's pass is late.
 const maxPassDelay = handoff.Retention / 2
 
@@ -78,12 +81,22 @@ func (s *Scheduler) Notify(sender segue.Address) {
 func (s *Scheduler) notify(sender segue.Address) {
 	c := s.workers[sender]
 	if c == nil {
-		c = &worker{svc: s.svc, scheduler: s, from: sender, active: map[string]int{}, backoff: newBackoff()}
+		c = &worker{svc: s.svc, scheduler: s, from: sender, active: map[string]int{}, blocked: map[string][]string{}, backoff: newBackoff()}
 		s.workers[sender] = c
 	}
 
 	c.schedule.notified = true
 	s.plan(c)
+}
+
+// WaitsFor implements [host.Hooks].WaitsFor. It also asks for a pass, which removes the delivered messages from the full outbox.
+func (s *Scheduler) WaitsFor(from segue.Address, to string) []string {
+	s.mu.Lock()
+	s.notify(from)
+	c := s.workers[from]
+	s.mu.Unlock()
+
+	return c.waitsFor(to)
 }
 
 func newBackoff() clock.Backoff { return clock.Backoff{Min: minBackoff, Max: maxBackoff} }
@@ -108,7 +121,7 @@ func (s *Scheduler) plan(c *worker) {
 	case c.routes.Load() == 0:
 		wait = 0
 	case sch.notified:
-		wait = batchWindow
+		wait = max(batchWindow, time.Duration(c.listed.Load())*pausePerMessage)
 	}
 
 	if sch.timer != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/crashlog"
 	"github.com/segue-cluster/segue/node/internal/core/deadletter"
@@ -26,16 +28,18 @@ type worker struct {
 	from      segue.Address
 	schedule  schedule     // guarded by the scheduler's lock
 	routes    atomic.Int32 // len(active), for the scheduler
+	listed    atomic.Int32 // messages in the latest listing, for the scheduler
 
 	// Owned by the running pass.
 	life    context.Context // ends the deliveries; set by the first pass
 	cancel  context.CancelFunc
 	backoff clock.Backoff
 
-	mu        sync.Mutex         // guards the fields below
-	active    map[string]int     // receivers with a delivery under way, and their undelivered messages
-	delivered []handoff.ClientID // delivered, and still in the outbox
-	dead      []host.DeadLetter  // undeliverable, and still in the outbox
+	mu        sync.Mutex          // guards the fields below
+	active    map[string]int      // receivers with a delivery under way, and their undelivered messages
+	delivered []handoff.ClientID  // delivered, and still in the outbox
+	dead      []host.DeadLetter   // undeliverable, and still in the outbox
+	blocked   map[string][]string // receivers that have refused their latest message, with the tags of [wiretext.WaitsFor]
 }
 
 // pass removes the finished messages from the outbox, and begins to deliver the new ones. After a failure it returns
@@ -63,6 +67,7 @@ func (c *worker) pass(ctx context.Context) (pause time.Duration, done bool) {
 		return 0, true
 	}
 
+	c.listed.Store(int32(len(list)))
 	c.begin(c.life, list)
 
 	if failed || err != nil {
@@ -91,10 +96,10 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	to := map[string][]*handoff.Outgoing{}
+	to, finished := map[string][]*handoff.Outgoing{}, c.finished()
 
 	for i := range list {
-		if o := &list[i]; !c.finished(o.Request.Client) {
+		if o := &list[i]; !finished[o.Request.Client] {
 			to[o.To] = append(to[o.To], o)
 		}
 	}
@@ -188,6 +193,8 @@ func (c *worker) attempt(ctx context.Context, d *delivery) time.Duration {
 		return 0
 	}
 
+	c.noteRefusal(d.to, err)
+
 	wait := d.retry.backoff.Next()
 	if wait == maxBackoff {
 		c.reportWaiting(ctx, d, err)
@@ -204,15 +211,16 @@ func (c *worker) reportWaiting(ctx context.Context, d *delivery, err error) {
 		return
 	}
 
+	reason, _ := wiretext.CutWaitsFor(err.Error())
 	c.svc.waiting.set(route{c.from, d.to}, &Waiting{
 		Sender: c.from.String(), Receiver: d.to, Message: d.rest[0].Request.Body.Name, Count: c.active[d.to],
-		Since: d.retry.began.UnixMilli(), Reason: wire.Clip(err.Error(), host.MaxDeadReason),
+		Since: d.retry.began.UnixMilli(), Reason: wire.Clip(reason, host.MaxDeadReason),
 	})
 
 	if !d.warned {
 		d.warned = true
 		c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", d.to,
-			"messages", c.active[d.to], "because", err)
+			"messages", c.active[d.to], "because", reason)
 	}
 }
 
@@ -227,6 +235,8 @@ func (c *worker) finish(ctx context.Context, o *handoff.Outgoing, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	delete(c.blocked, o.To)
+
 	if err == nil {
 		c.delivered = append(c.delivered, o.Request.Client)
 	} else {
@@ -238,9 +248,41 @@ func (c *worker) finish(ctx context.Context, o *handoff.Outgoing, err error) {
 	}
 }
 
-// finished reports whether a message of the outbox must not be sent again. The lock is held.
-func (c *worker) finished(id handoff.ClientID) bool {
-	return slices.Contains(c.delivered, id) || slices.ContainsFunc(c.dead, func(d host.DeadLetter) bool { return d.ID == id })
+// finished returns the messages of the outbox that must not be sent again. The lock is held.
+func (c *worker) finished() map[handoff.ClientID]bool {
+	ids := make(map[handoff.ClientID]bool, len(c.delivered)+len(c.dead))
+	for _, id := range c.delivered {
+		ids[id] = true
+	}
+
+	for i := range c.dead {
+		ids[c.dead[i].ID] = true
+	}
+
+	return ids
+}
+
+// noteRefusal records that a receiver has refused a message, and for which processes it waits.
+func (c *worker) noteRefusal(receiver string, err error) {
+	_, tags := wiretext.CutWaitsFor(err.Error())
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.blocked[receiver] = tags
+}
+
+// waitsFor implements [host.Hooks].WaitsFor.
+func (c *worker) waitsFor(receiver string) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	tags, blocked := c.blocked[receiver]
+	if !blocked {
+		tags = slices.Concat(slices.Collect(maps.Values(c.blocked))...)
+	}
+
+	return slices.Compact(slices.Sorted(slices.Values(tags)))
 }
 
 // storeDead has the process move its undeliverable messages to its dead letters.

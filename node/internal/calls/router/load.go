@@ -41,7 +41,7 @@ func (rt *Router) load(ctx context.Context, k *kind.Kind, query *Request) error 
 
 	err := rt.sendNow(ctx, q)
 	if o := &q.Outcome; o.Refusal == segue.ErrHandler.Code() {
-		err = kind.ReplyError(k, &handoff.Reply{Code: o.Refusal, Body: handoff.Body{Bytes: []byte(o.Detail)}})
+		err = kind.ReplyError(rt.Kinds, k.Name, &handoff.Reply{Code: o.Refusal, Body: handoff.Body{Bytes: []byte(o.Detail)}})
 	}
 
 	rt.Release(q)

@@ -95,7 +95,7 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 	}
 
 	if r := &q.Outcome.Reply; err == nil && r.Code != "" {
-		err = kind.ReplyError(rt.Kinds[q.Addr.Kind], r)
+		err = kind.ReplyError(rt.Kinds, q.Addr.Kind, r)
 		if r.Code != segue.ErrHandler.Code() && r.Code != segue.ErrPoisoned.Code() { // the handler succeeded
 			err = ReplyFailed(q.ReadOnly, err)
 		}

@@ -11,10 +11,11 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/shard/byaddress"
+	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
 // Sessions hands out client sessions: one per call in flight to a process, so that
-// few are needed and the requests of each are numbered without gaps.
+// few are needed.
 type Sessions struct {
 	start uint64 // identifies this start of the node, which makes session IDs unique in the cluster
 	last  atomic.Uint64
@@ -66,6 +67,7 @@ func (l *Sessions) id(x *session) (id handoff.ClientID) {
 	binary.BigEndian.PutUint64(id[8:], x.number) // the next line overwrites the number's top byte, which is 0
 	binary.BigEndian.PutUint64(id[1:], l.start)
 	id[0] = handoff.ClientLane
+	id[9] |= host.LaneSkips
 
 	return id
 }
@@ -99,8 +101,8 @@ func (l *Sessions) take(addr segue.Address, shards uint32) *session {
 	return x
 }
 
-// done releases the session of a finished request. It discards the session if a failed request may have run: the
-// next sequence number could leave a gap, and the same number could get the old reply. It also discards a session
+// done releases the session of a finished request. It discards the session if a failed request may have run, or
+// may still do so. It also discards a session
 // that the process cannot track, so that a retry takes another.
 func (l *Sessions) done(addr segue.Address, x *session, now time.Time, err error) {
 	if mayHaveRun(err) || errors.Is(err, segue.ErrBusy) {
@@ -109,10 +111,7 @@ func (l *Sessions) done(addr segue.Address, x *session, now time.Time, err error
 		return
 	}
 
-	if err == nil {
-		x.next++
-	}
-
+	x.next++ // even after a refusal, because the calls of an undone turn have IDs that derive from its number
 	x.used = now.Unix()
 	x.busy.Store(false) // another call may take x from here on
 }

@@ -29,27 +29,43 @@ type (
 	}
 )
 
-// Room is the remaining capacity of an outbox. An empty outbox accepts one message even if it exceeds Bytes.
-type Room struct{ Messages, Bytes int }
+// Size returns the bytes that a message takes of its sender's outbox.
+func Size(to string, body *handoff.Body) int {
+	const overhead = 200
 
-// Append moves the messages in e.Add from the outbox to the dead letters. It is idempotent.
+	return overhead + len(to) + len(body.Name) + len(body.Bytes)
+}
+
+// Append moves the messages in e.Add from the outbox, which it modifies, to the dead letters. It is idempotent.
 func (e *Edit) Append(outbox []handoff.Outgoing, dead []image.DeadLetter) ([]handoff.Outgoing, []image.DeadLetter) {
+	added := make(map[handoff.ClientID]image.DeadLetter, len(e.Add))
 	for _, d := range e.Add {
-		if i := slices.IndexFunc(outbox, func(o handoff.Outgoing) bool { return o.Request.Client == d.ID }); i >= 0 {
-			d.To, d.Body = outbox[i].To, outbox[i].Request.Body
-			outbox, dead = slices.Delete(outbox, i, i+1), append(dead, d)
-		}
+		added[d.ID] = d
 	}
+
+	outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool {
+		d, found := added[o.Request.Client]
+		if found {
+			d.To, d.Body = o.To, o.Request.Body
+			dead = append(dead, d)
+		}
+
+		return found
+	})
 
 	return outbox, dead
 }
 
-// Remove discards the selected dead letters, or requeues them in order while the outbox has room. They keep their
-// IDs, so that the receiver recognizes a duplicate if an earlier delivery did take effect.
-func (e *Edit) Remove(outbox []handoff.Outgoing, room Room, dead []image.DeadLetter) ([]handoff.Outgoing, []image.DeadLetter, error) {
+// Remove discards the selected dead letters, or requeues them in order while the outbox stays within a limit in bytes. They keep
+// their IDs, so that the receiver recognizes a duplicate if an earlier delivery did take effect.
+func (e *Edit) Remove(outbox []handoff.Outgoing, limit int, dead []image.DeadLetter) ([]handoff.Outgoing, []image.DeadLetter, error) {
 	named := map[handoff.ClientID]bool{}
 	for _, id := range e.IDs {
 		named[id] = true
+	}
+
+	for i := range outbox {
+		limit -= Size(outbox[i].To, &outbox[i].Request.Body)
 	}
 
 	var left []image.DeadLetter
@@ -64,10 +80,10 @@ func (e *Edit) Remove(outbox []handoff.Outgoing, room Room, dead []image.DeadLet
 		case !selected:
 			left = append(left, d)
 		case e.Discard:
-		case full || room.Messages <= 0 || (len(outbox) > 0 && len(d.Body.Bytes) > room.Bytes):
+		case full || (len(outbox) > 0 && Size(d.To, &d.Body) > limit):
 			left, full = append(left, d), true
 		default:
-			room = Room{room.Messages - 1, room.Bytes - len(d.Body.Bytes)}
+			limit -= Size(d.To, &d.Body)
 			outbox = append(outbox, handoff.Outgoing{To: d.To, Request: handoff.Request{Client: d.ID, N: 1, Base: 1, Body: d.Body}})
 		}
 	}

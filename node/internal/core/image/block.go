@@ -25,9 +25,9 @@ func (x *Codec) NewBlockEncoder(k *Kind, to Audience) BlockEncoder {
 	return BlockEncoder{Version: to.Version(k.State), codec: x, to: to, buffer: buffers.Get().(*buffer)}
 }
 
-// Encode returns a member that is valid until the next call. It modifies the timers. It reports
-// false if the process has more than a member can hold, or cannot be encoded.
-func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Contents, bool) {
+// Encode returns a member that is valid until the next call. Of the envelope it uses the timers, which it modifies.
+// It reports false if the process has more than a member can hold, or cannot be encoded.
+func (e *BlockEncoder) Encode(c *Content, env *Envelope) (handoff.Contents, bool) {
 	defer c.keepPacked(c.encoded) // a conversion decodes a packed state, so pack it again
 
 	if !c.Is(Live) || c.large != nil || len(c.Outbox()) > 0 || c.HasShelf() || e.to.Restarts(c.Addr.Kind) || c.loadFor(e.to) != nil {
@@ -38,7 +38,7 @@ func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Conte
 	r := e.reset()
 
 	if !ok || e.codec.addState(e.buffer, c, e.to, &Envelope{Trim: true}, entries) != nil ||
-		e.codec.addMessages(r, c.kind, e.to, timers) != nil {
+		e.codec.addMessages(r, c.kind, e.to, env) != nil {
 		return handoff.Contents{}, false
 	}
 

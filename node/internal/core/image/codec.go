@@ -33,17 +33,18 @@ type Codec struct {
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// Drop decides whether a forwarded message may lose values; see [codec.Schema.Offer]. Optional.
 	Drop func(message string) error
-	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes.
-	// Without it, no patches are made.
+	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes, and
+	// likewise that for the next snapshots. Without it, no patches are made.
 	PatchBudget func() int64
 	// Consent says which changes of major version an operator has accepted. If it is nil, none is.
 	Consent Consent
 
-	bases    bases
-	plans    syncmap.Map // handoff.Peer -> agreement
-	stale    map[handoff.Peer]bool
-	metOlder syncmap.Map // name of a kind -> struct{}
-	shelved  syncmap.Map // name of a kind -> struct{}
+	bases     cache[base]
+	encodings cache[encoding]
+	plans     syncmap.Map // handoff.Peer -> agreement
+	stale     map[handoff.Peer]bool
+	metOlder  syncmap.Map // name of a kind -> struct{}
+	shelved   syncmap.Map // name of a kind -> struct{}
 }
 
 // Agree records the plans for a peer: for each schema, the version in which the two nodes exchange it.
@@ -86,10 +87,11 @@ func (x *Codec) Agreed(with handoff.Peer) bool {
 }
 
 // Sweep frees the plans of peers that were gone at two sweeps in a row; at the first, work for them may still be
-// in flight. It also frees the expired records that were kept for patches. Only one goroutine may call it.
+// in flight. It also frees the expired values of its caches. Only one goroutine may call it.
 func (x *Codec) Sweep(gone func(handoff.Peer) bool) {
-	if x.bases.bytes.Load() > 0 {
+	if x.bases.bytes.Load()+x.encodings.bytes.Load() > 0 {
 		x.bases.sweep(x.Now())
+		x.encodings.sweep(x.Now())
 	}
 
 	stale := map[handoff.Peer]bool{}

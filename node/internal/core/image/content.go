@@ -16,7 +16,7 @@ type Condition uint8
 const (
 	Live     Condition = 1 << iota // it has a state that this release can read
 	Ended                          // it has no state, or never had one
-	Poisoned                       // a handler panicked, and no copy of its state could be restored
+	Poisoned                       // it has no state after a panic, as records from Segue 0.7.0 and earlier may say
 	Parked                         // its state is still in its record: Load has failed or is yet to run
 	Staged                         // it holds a saved record until a restore finishes
 	Lost                           // its record says that its state was lost with a node
@@ -147,12 +147,6 @@ func (c *Content) Reset(state any) {
 func (c *Content) End() {
 	c.State = nil
 	c.retain(nil, c.Outbox(), c.Notes())
-}
-
-// Poison drops the state and records why.
-func (c *Content) Poison(reason string) {
-	c.State = nil
-	c.SetNote(handoff.ExtPoisoned, []byte(reason))
 }
 
 // PoisonReason returns "" unless the process is poisoned.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/segue-cluster/segue"
@@ -11,6 +12,14 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
 	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// Names that are part of the record format.
+const (
+	// ExtDue is the entry in which the host describes the timers further. It has the prefix of timers' periods, as a [Stamp] does.
+	ExtDue = "period/\x00due"
+	// HeldPrefix begins the ID of a timer that holds a sent message for its retry.
+	HeldPrefix = "$retry/"
 )
 
 // An Image is an encoded process.
@@ -24,6 +33,8 @@ type Envelope struct {
 	Ver    uint64
 	Table  []handoff.Entry
 	Timers []handoff.Timer // the encoder modifies them
+	Due    []byte          // the entry [ExtDue] for Timers
+	State  []byte          // optional: the fields of the state outside containers, already encoded in this release's version
 	Lost   bool            // record the state as lost
 	Unread bool            // the audience must keep the record even if it cannot read it
 	Trim   bool            // drop the residue that no running release needs
@@ -55,6 +66,10 @@ func (x *Codec) Encode(c *Content, to Audience, env Envelope) (Image, error) {
 		return Image{Root: root}, err
 	}
 
+	return x.encodeChunked(c, to, env)
+}
+
+func (x *Codec) encodeChunked(c *Content, to Audience, env Envelope) (Image, error) {
 	view := c.kind.Layout.Root(c.State) // shares the entries, but not the tracking of changes
 	c.kind.Layout.Adopt(view, c.State)
 
@@ -124,7 +139,7 @@ func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.S
 		defer handoff.FreePiece(p.chunk) // the record has a copy
 	}
 
-	if err := errors.Join(x.markMajor(r, c, to), x.addMessages(r, c.kind, to, env.Timers), embed(r, to, ahead)); err != nil {
+	if err := errors.Join(x.markMajor(r, c, to), x.addMessages(r, c.kind, to, env), embed(r, to, ahead)); err != nil {
 		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
 	}
 
@@ -186,16 +201,24 @@ func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *p
 			r.Residue = x.TrimResidue(s, r.Residue)
 		}
 
-		b.ctx.Memo = env.memo
+		if p != nil {
+			r.Piece, r.Pieces = p.chunk, p.before
+		}
 
-		if err := b.encodeState(c, s, v, p); err != nil {
-			return err
+		r.State = env.State
+		if r.State == nil || v != s.Head() || (p == nil && c.HasContainers()) {
+			b.ctx.Memo = env.memo
+
+			if err := b.encodeState(c, s, v, p); err != nil {
+				return err
+			}
+
+			r.State = b.state
 		}
 
 		r.Schema = uint32(v)
 		r.Fingerprint = s.FingerprintOf(v)
 		r.Codec = handoff.CodecMsgpack
-		r.State = b.state
 	}
 
 	if p != nil && p.chunk == nil {
@@ -206,10 +229,17 @@ func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *p
 }
 
 // addMessages adds the timers, and converts them, the outbox and the dead letters to the audience's versions.
-func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []handoff.Timer) error {
-	r.Outbox = slices.Clone(r.Outbox)
-	for i := range r.Outbox {
-		x.downgradeSent(to, r.Outbox[i].To, &r.Outbox[i].Request.Body)
+func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, env *Envelope) error {
+	if to.OlderMessages() {
+		r.Outbox = slices.Clone(r.Outbox)
+		for i := range r.Outbox {
+			x.downgradeSent(to, r.Outbox[i].To, &r.Outbox[i].Request.Body)
+		}
+	}
+
+	timers := env.Timers
+	if env.Due != nil {
+		r.Ext = with(r.Ext, ExtDue, env.Due)
 	}
 
 	if err := x.downgradeDeadLetters(r, to); err != nil {
@@ -230,7 +260,8 @@ func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []ha
 	}
 
 	for i := range timers {
-		if err := to.downgrade(k, &timers[i].Body); err != nil {
+		// Like a message in an outbox, one that waits for a retry keeps its version if it cannot be converted.
+		if err := to.downgrade(k, &timers[i].Body); err != nil && !strings.HasPrefix(timers[i].ID, HeldPrefix) {
 			return fmt.Errorf("timer %q: %w", timers[i].ID, err)
 		}
 	}
@@ -291,8 +322,6 @@ func (b *buffer) encodeState(c *Content, s schema.Mover, v schema.Version, p *pa
 	if p != nil {
 		state = p.root
 		share = schema.Ordinary
-		r.Piece = p.chunk
-		r.Pieces = p.before
 	}
 
 	b.ctx = schema.Ctx{Process: c.Addr.Key, Residue: (*schema.Residue)(&r.Residue), Share: share, Memory: b.state, Memo: b.ctx.Memo}

@@ -2,35 +2,17 @@ package image
 
 import (
 	"errors"
-	"fmt"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 )
 
 // extHalfChanged names the entry that holds a poisoned process's state at the time of the panic, as an [Opaque]
-// record. It is part of the wire format.
+// record. It is part of the wire format. Only records from Segue 0.7.0 and earlier have it.
 const extHalfChanged = "half-changed"
 
 // ErrNotKept means that a poisoned process has no state to show.
 var ErrNotKept = errors.New("the panic discarded its state")
-
-// PoisonKeeping is like [Content.Poison], but keeps the state for an operator. A state that cannot be encoded is
-// dropped.
-func (x *Codec) PoisonKeeping(c *Content, cause error) error {
-	record, err := x.sealHalfChanged(c, Opaque())
-	if err != nil {
-		c.Poison(fmt.Sprintf("%v: %v", cause, segue.ErrPoisoned))
-
-		return err
-	}
-
-	c.Poison(fmt.Sprintf("%v%s: %v", cause, wiretext.StateKept, segue.ErrPoisoned))
-	c.SetNote(extHalfChanged, record)
-
-	return nil
-}
 
 // sealHalfChanged encodes only the state of c and its residue.
 func (x *Codec) sealHalfChanged(c *Content, to Audience) (record []byte, err error) {

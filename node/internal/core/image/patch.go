@@ -2,9 +2,6 @@ package image
 
 import (
 	"crypto/sha256"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -16,7 +13,7 @@ import (
 // as a multiple of the record's size.
 const memoRatio = 5
 
-// PatchBudget returns how many bytes a node may spend on [bases], given its memory limit, which is 0 for none.
+// PatchBudget returns how many bytes a node may spend on each [cache], given its memory limit, which is 0 for none.
 func PatchBudget(limit uint64) int64 {
 	const most, share = 128 << 20, 16
 	if limit == 0 {
@@ -29,106 +26,9 @@ func PatchBudget(limit uint64) int64 {
 // A base is what the next patch of a process builds on.
 type base struct {
 	link   segue.SessionID // the session on whose stream the record was sent
-	record handoff.Sealed  // whole; At is when it was made
+	record handoff.Sealed  // whole
 	memo   schema.Memo
-	bytes  int64 // memory used by record and memo
 }
-
-// bases holds the bases of recently written processes, within a budget. None is evicted before it
-// expires, so that a scan of many processes does not displace the busy ones.
-type bases struct {
-	bytes atomic.Int64
-
-	mu    sync.Mutex // guards the fields below
-	all   map[segue.Address]*base
-	swept int64
-}
-
-// take removes the base of a process. It returns nil if there is none.
-func (s *bases) take(addr segue.Address) *base {
-	if s.bytes.Load() == 0 {
-		return nil
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	return s.remove(addr)
-}
-
-// clone returns a copy of the record that was last sent on a link, or nil unless that has the given version.
-func (s *bases) clone(addr segue.Address, link segue.SessionID, ver uint64) []byte {
-	if s.bytes.Load() == 0 {
-		return nil
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if b := s.all[addr]; b != nil && b.link == link && b.record.Ver == ver {
-		return b.record.Clone().Bytes
-	}
-
-	return nil
-}
-
-func (s *bases) remove(addr segue.Address) *base {
-	b := s.all[addr]
-	if b != nil {
-		delete(s.all, addr)
-		s.bytes.Add(-b.bytes)
-	}
-
-	return b
-}
-
-// reserve counts the memory of a base that is to be put, and reports false if it exceeds the budget.
-func (s *bases) reserve(b *base, budget int64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if now := b.record.At; now-s.swept > int64(time.Second) {
-		s.expire(now)
-	}
-
-	fits := s.bytes.Load()+b.bytes <= budget
-	if fits {
-		s.bytes.Add(b.bytes)
-	}
-
-	return fits
-}
-
-func (s *bases) put(addr segue.Address, b *base) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if s.all == nil {
-		s.all = map[segue.Address]*base{}
-	}
-
-	s.remove(addr) // a turn whose process was dropped meanwhile may have left a base
-	s.all[addr] = b
-}
-
-func (s *bases) sweep(now int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.expire(now)
-}
-
-func (s *bases) expire(now int64) {
-	s.swept = now
-
-	for addr, b := range s.all {
-		if b.expired(now) {
-			s.remove(addr)
-		}
-	}
-}
-
-func (b *base) expired(now int64) bool { return now-b.record.At > int64(handoff.PatchWindow) }
 
 // A Patch is the outcome of a turn for a peer.
 type Patch struct {
@@ -140,9 +40,9 @@ type Patch struct {
 // all calls with the same session, link, in order. The result is a whole record if the state is small or very
 // large, if the peer applies no patches, or if there is no memory for a base.
 func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env Envelope, wantWhole bool) (Patch, error) {
-	b := x.bases.take(c.Addr)
-	if b != nil {
-		env.memo = &b.memo
+	last := x.bases.take(c.Addr)
+	if last != nil {
+		env.memo = &last.value.memo
 	}
 
 	env.unhashed = true
@@ -156,16 +56,17 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 		return wholePatch(whole), nil
 	}
 
-	if b == nil {
-		b = &base{}
+	if last == nil {
+		last = &cached[base]{}
 	}
 
+	b := &last.value
 	whole.At = x.Now()
 	previous := b.record.Bytes
 
 	defer handoff.FreeRecord(previous)
 
-	if b.link != link || b.record.Ver != whole.Ver-1 || b.expired(whole.At) {
+	if b.link != link || b.record.Ver != whole.Ver-1 || last.expired(whole.At) {
 		previous = nil
 	}
 
@@ -176,12 +77,12 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 
 	b.link = link
 	b.record = whole
-	b.bytes = int64(cap(whole.Bytes) + memo)
-	if x.PatchBudget == nil || !x.bases.reserve(b, x.PatchBudget()) {
+	last.at, last.bytes = whole.At, int64(cap(whole.Bytes)+memo)
+	if x.PatchBudget == nil || !x.bases.reserve(last, x.PatchBudget()) {
 		return wholePatch(whole), nil
 	}
 
-	defer x.bases.put(c.Addr, b)
+	defer x.bases.put(c.Addr, last)
 
 	p := Patch{Record: whole.PatchOn(previous)}
 	if wantWhole {

@@ -50,7 +50,7 @@ func (c *Content) Repack() bool {
 	b := buffers.Get().(*buffer)
 	defer b.free()
 
-	if b.encodeState(c, c.kind.State, c.kind.State.Head(), nil) != nil { // package statescan reports unencodable states
+	if b.encodeState(c, c.kind.State, c.kind.State.Head(), nil) != nil {
 		return false
 	}
 

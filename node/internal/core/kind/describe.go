@@ -37,7 +37,6 @@ func (k *Kind) describe(durability handoff.Durability) Options {
 		"Durable":             [...]string{handoff.Volatile: "off", handoff.Async: "async", handoff.Sync: "sync"}[durability],
 		optionMirrors:         strconv.Itoa(k.Mirrors),
 		"WhenLost(Empty)":     strconv.FormatBool(k.StartEmpty),
-		"Snapshots":           strconv.FormatBool(k.Snapshot),
 		"NonBlocking":         strconv.FormatBool(k.NonBlocking),
 		"KeepDecoded":         strconv.FormatBool(k.KeepDecoded),
 		"Pure":                strconv.FormatBool(k.Pure),

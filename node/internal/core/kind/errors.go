@@ -9,19 +9,49 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// ReplyError rebuilds the error of a reply. The kind is nil if this release does not know it.
-func ReplyError(k *Kind, r *handoff.Reply) error {
+// A DeclaredError is an error that a kind has declared, as its caller receives it.
+type DeclaredError struct {
+	resolved error
+	body     declaration
+}
+
+// A declaration is the body of a reply with a declared error. It is part of the wire format.
+type declaration struct {
+	*segue.ApplicationError
+
+	Kind string `json:"kind,omitempty"` // the kind that declares the error, if that is not the one that replies
+}
+
+// Error returns the text of the handler's error.
+func (e *DeclaredError) Error() string { return e.resolved.Error() }
+
+// Unwrap returns an error that matches the declared ones.
+func (e *DeclaredError) Unwrap() error { return e.resolved }
+
+// Relay returns the body of a reply with which a handler passes the error on to its own caller.
+func (e *DeclaredError) Relay() []byte {
+	bare := *e.body.ApplicationError
+	bare.Message = ""
+	b, _ := json.Marshal(declaration{&bare, e.body.Kind}) // cannot fail: it was decoded from JSON
+
+	return b
+}
+
+// ReplyError rebuilds the error of a reply from a process of the named kind, which this release may lack.
+func ReplyError(kinds map[string]*Kind, from string, r *handoff.Reply) error {
 	if r.Code != segue.ErrHandler.Code() || len(r.Body.Bytes) == 0 {
 		return segue.FromCode(r.Code, r.Detail)
 	}
 
 	declared := &segue.ApplicationError{Message: r.Detail}
-	if json.Unmarshal(r.Body.Bytes, declared) != nil || declared.Status < 400 || declared.Status > 599 {
+
+	body := declaration{declared, from}
+	if json.Unmarshal(r.Body.Bytes, &body) != nil || declared.Status < 400 || declared.Status > 599 {
 		return segue.FromCode(r.Code, r.Detail)
 	}
 
 	var decls segue.ErrorDecls
-	if k != nil {
+	if k := kinds[body.Kind]; k != nil {
 		decls = k.Errors
 	}
 
@@ -30,7 +60,7 @@ func ReplyError(k *Kind, r *handoff.Reply) error {
 		declared.Text = recoverText(decls, declared, err)
 	}
 
-	return err
+	return &DeclaredError{err, body}
 }
 
 // recoverText returns the own text of a declared error whose reply lacks it, as replies that 0.7.0 has sent or stored do. The

@@ -36,7 +36,9 @@ func TestOwnTextOfAReplyThatLacksIt(t *testing.T) {
 		{k, `{"code":"newer","status":409,"next":{"code":"closed","status":410}}`, "secret: too late", "newer"},
 		{nil, `{"code":"closed","status":410}`, "secret: too late", "closed"},
 	} {
-		err := kind.ReplyError(tt.k, &handoff.Reply{Code: segue.ErrHandler.Code(), Detail: tt.detail, Body: handoff.Body{Bytes: []byte(tt.body)}})
+		reply := &handoff.Reply{Code: segue.ErrHandler.Code(), Detail: tt.detail, Body: handoff.Body{Bytes: []byte(tt.body)}}
+
+		err := kind.ReplyError(map[string]*kind.Kind{"lot": tt.k}, "lot", reply)
 		if e, ok := errors.AsType[*segue.ApplicationError](err); !ok || e.Text != tt.want || err.Error() != tt.detail {
 			t.Errorf("%s: %#v, want the text %q", tt.body, e, tt.want)
 		}

@@ -34,7 +34,6 @@ type Kind struct {
 	MirrorsSet  bool                // the kind overrides the node's default
 	Durability  *handoff.Durability // nil for the node's default
 	Retry       *RetryPolicy        // for handlers without a policy of their own; may be nil
-	Snapshot    bool                // the state is saved before each turn that may change it
 	NonBlocking bool                // a local caller may run a turn on its own goroutine
 	KeepDecoded bool                // idle states are not packed
 	Pure        bool                // handlers have no outside effects, so replays may run writes too

@@ -31,8 +31,19 @@ type RetryPolicy struct {
 	Delay, MaxDelay time.Duration
 }
 
-// RetryOf returns the retry policy of a handler, else the kind's default, or nil.
-func (k *Kind) RetryOf(m *Handler) *RetryPolicy { return cmp.Or(m.Retry, k.Retry) }
+// DefaultRetry returns the policy of a handler for which the service has declared none.
+func DefaultRetry() RetryPolicy {
+	return RetryPolicy{Attempts: 10, Delay: time.Second, MaxDelay: 5 * time.Minute}
+}
+
+// RetryOf returns the retry policy of a handler.
+func (k *Kind) RetryOf(m *Handler) RetryPolicy {
+	if p := cmp.Or(m.Retry, k.Retry); p != nil {
+		return *p
+	}
+
+	return DefaultRetry()
+}
 
 // A Change declares that a field of a handler's outcome may differ between releases.
 type Change struct {

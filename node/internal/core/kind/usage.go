@@ -11,6 +11,7 @@ type usage struct {
 	first, last atomic.Int64 // calls, in Unix seconds
 	runs        atomic.Int32 // up to familiarRuns
 	waits       atomic.Bool  // for a call
+	undone      atomic.Bool
 	callees     atomic.Pointer[[]*Handler]
 }
 
@@ -77,6 +78,9 @@ func (h *Handler) NoteCallee(callee *Handler) {
 		}
 	}
 }
+
+// NoteUndo records that an error has undone the effects of a turn, and reports whether that is the first time.
+func (h *Handler) NoteUndo() bool { return !h.usage.undone.Swap(true) }
 
 // familiarRuns is the number of runs after which the callees of a handler count as known.
 const familiarRuns = 50

@@ -47,18 +47,14 @@ func (s Size) Oversized(limit uint64) bool { return s.Large(limit) && s.Peak() >
 type LargeWrite struct {
 	Size
 
-	Copied bool // the turn encodes the state for a snapshot, another node or the store
-	Grows  bool // its handler has enlarged the process while that was oversized
+	Grows bool // its handler has enlarged the process while that was oversized
 	// Drains is set for a timer or sent message of a process that is not growing. It runs even on a full node, because
 	// the backlog may be what fills that.
 	Drains bool
 }
 
 func (w LargeWrite) need(limit uint64) int64 {
-	switch {
-	case !w.Copied:
-		return 0
-	case w.Oversized(limit):
+	if w.Oversized(limit) {
 		return int64(liveCopies * w.Root)
 	}
 

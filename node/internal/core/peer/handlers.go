@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
@@ -43,11 +42,6 @@ func (c *Catalogs) AddedHandlers(from, to string) (names []string, known bool) {
 // OptionsOf returns the options of a release's kinds, or nil if none of its nodes has reported them.
 func (c *Catalogs) OptionsOf(release string) map[string]kind.Options {
 	return c.first(func(catalog *Catalog) bool { return catalog.Release == release && len(catalog.Options) > 0 }).Options
-}
-
-// HeadsOf returns the versions of a release's messages, or nil if none of its nodes has reported them.
-func (c *Catalogs) HeadsOf(release string) map[string]schema.Version {
-	return c.first(func(catalog *Catalog) bool { return catalog.Release == release && len(catalog.Heads) > 0 }).Heads // a keeper has none
 }
 
 // first returns a catalog that matches, preferably this node's, or the zero value.

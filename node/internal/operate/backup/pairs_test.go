@@ -49,7 +49,6 @@ func newPair(t *testing.T) *pair {
 
 	p := &pair{t: t, c: testcluster.Volatile(seguetest.New(t))}
 	p.n = p.c.Start(v1(
-		node.Snapshots(),
 		node.OnActivate(func(_ context.Context, key string, _ *accountV1) (func(node.Reason), error) {
 			if key == "stalled" || (key == "payee" && response(p.response.Load()) == defers) {
 				return nil, errors.New("not yet")

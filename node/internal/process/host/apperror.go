@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -16,7 +15,7 @@ const (
 	// Limits the encoded declared errors of one reply.
 	maxErrorBytes = 16 << 10
 	// Limits application text in a refusal. The protocol truncates long refusals, which would cut off the suffix
-	// that [recovered] appends.
+	// that [panicError] appends.
 	maxCauseBytes = 1900
 )
 
@@ -65,11 +64,11 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 	return b
 }
 
-// recovered marks the detail of a panic that left the process intact; see [segue.FromCode].
-func recovered(detail string) string {
-	detail = strings.TrimSuffix(detail, ": "+segue.ErrPoisoned.Error())
+// panicError is the error for a caller whose turn has panicked. Its text lets [segue.FromCode] add [segue.ErrPanicRecovered].
+func panicError(p *process, err error) error {
+	detail := wire.Clip(fmt.Sprintf("%v, in %s", err, p.Addr), maxCauseBytes)
 
-	return wire.Clip(detail, maxCauseBytes) + "; " + segue.ErrPanicRecovered.Error()
+	return segue.FromCode(segue.ErrPoisoned.Code(), detail+"; "+segue.ErrPanicRecovered.Error())
 }
 
 // protect runs application code and turns its panic into an error.

@@ -114,14 +114,6 @@ var builtins = []builtin{
 		in:     Always,
 		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return handoff.Ran{} },
 	},
-	{
-		name:   handoff.RollbackTimer,
-		timer:  true,
-		access: Writes,
-		held:   true,
-		in:     Always,
-		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return noop() },
-	},
 }
 
 // builtinOf returns nil if a turn is for a handler. The kind is nil if it is unknown.
@@ -150,7 +142,7 @@ func (h *Host) builtinOf(k *kind.Kind, e *handoff.Effect) *builtin {
 }
 
 // runTurn loads a process and, if its condition allows, runs b or else a handler.
-func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
+func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.Token, ran *execution) handoff.Ran {
 	var unreadable error
 	if p.need(b, e) != NeedCheck || p.in != nil || !p.ready() {
 		unreadable = h.load(p)
@@ -167,6 +159,10 @@ func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.To
 	case b != nil && condition&b.in != 0:
 		res := b.call(h, p, e, token)
 		res.Exists = p.Remains()
+
+		if b.access == Writes {
+			p.sent = nil
+		}
 
 		if b.upkeep && res.Refusal == "" {
 			p.mu.Lock()

@@ -91,7 +91,7 @@ func TestEveryBuiltinInEveryCondition(t *testing.T) {
 			h.adopt(p, new(s.record(t, p.kind)))
 			h.inspections.pending.Store(e.Request.Client, func(*process, *handoff.Effect) {})
 
-			res := h.runTurn(p, b, e, segue.Token{}, &measurement{})
+			res := h.runTurn(p, b, e, segue.Token{}, &execution{})
 
 			got[j] = cmp.Or(string(res.Refusal), "ok")
 			if res.Refusal != "" && res.Detail == "" {

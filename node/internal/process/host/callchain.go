@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,10 @@ type callScope struct {
 	closed   atomic.Bool
 	replay   bool        // the handler runs on a copy, and must not call
 	called   atomic.Bool // the handler has attempted a call on a copy
+	cause    cause
+
+	mu    sync.Mutex // guards calls
+	calls map[callee]int
 }
 
 type scopeKey struct{}
@@ -59,6 +64,10 @@ func (t *Turn) scope() *callScope {
 		x.scope = t.h.newScope(t.p, t.effect)
 		x.scope.handler = t.handler
 		x.scope.closed.Store(t.returned)
+
+		if t.effect != nil && !t.reads && numbered(t.effect) {
+			x.scope.cause = causeOf(t.effect, x.fired)
+		}
 	}
 
 	return x.scope
@@ -94,6 +103,7 @@ type Parent struct {
 	Slot     *throttle.Loan // to be lent for the duration of the call
 	Handler  *kind.Handler
 	Unserved *atomic.Bool // to be set if the call fails because its owner is on another release
+	scope    *callScope
 }
 
 // Inherit returns the parent of a call made with ctx. It refuses a call to a process that waits for that parent,
@@ -115,7 +125,7 @@ func (h *Host) Inherit(ctx context.Context, to segue.Address) (Parent, error) {
 		return Parent{}, fmt.Errorf("%w: %s; replace one call with Turn.Send", segue.ErrCallCycle, path)
 	}
 
-	return Parent{Callers: callers, Deadline: s.deadline, Slot: &s.slot, Handler: s.handler, Unserved: &s.unserved}, nil
+	return Parent{Callers: callers, Deadline: s.deadline, Slot: &s.slot, Handler: s.handler, Unserved: &s.unserved, scope: s}, nil
 }
 
 func chainLink(addr segue.Address) string { return "\n" + strconv.Quote(addr.String()) }

@@ -156,7 +156,7 @@ func (x Process) DropShelf(proof disposal.Proof, timers []handoff.Timer) {
 
 	x.DeleteNote(handoff.ExtShelf)
 
-	if held := slices.DeleteFunc(timers, func(t handoff.Timer) bool { return !strings.HasPrefix(t.ID, heldPrefix) }); len(held) > 0 {
+	if held := slices.DeleteFunc(timers, func(t handoff.Timer) bool { return !strings.HasPrefix(t.ID, image.HeldPrefix) }); len(held) > 0 {
 		x.h.addDeadLetters(x.process(), "a major version ended the process before the message was retried", held...)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // pass, and becomes a dead letter in the sender's record. It moves, is mirrored and is
 // checkpointed with the sender until an operator retries or discards it.
 
-// MaxDeadLetterBytes is the size of dead letters at which a process can no longer send.
+// MaxDeadLetterBytes is the size of dead letters at which a process adds no more of its own failed work to them.
 const MaxDeadLetterBytes = 4 << 20
 
 // MaxDeadReason bounds the reason that is stored with a dead letter, in bytes.
@@ -35,9 +35,7 @@ func (h *Host) editDeadLetters(p *process, e *handoff.Effect, edit *deadletter.E
 		return refuse(fmt.Errorf("dead letters of %s: %w", p.Addr, err))
 	}
 
-	room := deadletter.Room{Messages: MaxSent - len(p.Outbox()), Bytes: MaxSentBytes - bytesOf(p.Outbox())}
-
-	outbox, dead, err := edit.Remove(slices.Clone(p.Outbox()), room, before)
+	outbox, dead, err := edit.Remove(slices.Clone(p.Outbox()), maxOutboxBytes, before)
 	if err != nil {
 		return refuse(fmt.Errorf("%s: %w", p.Addr, err))
 	}

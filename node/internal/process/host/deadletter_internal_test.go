@@ -17,12 +17,14 @@ func TestRetryKeepsWhatDoesNotFitTheOutbox(t *testing.T) {
 
 	retry := deadletter.Edit{All: true}
 
-	outbox, left, err := retry.Remove(make([]handoff.Outgoing, MaxSent-1), deadletter.Room{Messages: 1}, []DeadLetter{{To: "a/1"}, {To: "a/2"}})
-	if err != nil || len(outbox) != MaxSent || len(left) != 1 || left[0].To != "a/2" {
+	limit := 3*deadletter.Size("a/1", &handoff.Body{}) - 1
+
+	outbox, left, err := retry.Remove([]handoff.Outgoing{{To: "a/0"}}, limit, []DeadLetter{{To: "a/1"}, {To: "a/2"}})
+	if err != nil || len(outbox) != 2 || len(left) != 1 || left[0].To != "a/2" {
 		t.Fatalf("retry = %d pending, %+v left, %v; want the second letter left", len(outbox), left, err)
 	}
 
-	if _, _, err := retry.Remove(outbox, deadletter.Room{}, left); !errors.Is(err, segue.ErrMailboxFull) {
+	if _, _, err := retry.Remove(outbox, limit, left); !errors.Is(err, segue.ErrMailboxFull) {
 		t.Errorf("retry into a full outbox = %v, want %v", err, segue.ErrMailboxFull)
 	}
 }

@@ -25,25 +25,35 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 		return
 	}
 
-	told, was := false, image.Snapshot{}
 	u := update{h: h, p: p, e: e, to: to}
-	ran := measurement{}
 
-	var stay *resident
+	var (
+		ran           execution
+		res           handoff.Ran
+		stay          *resident
+		decided, told bool
+	)
 
 	defer func() {
-		if !told {
-			res := h.exited(p, e, ran.fired, recover())
-			h.rollBack(p, &was, e, to, &res)
-			u.finish(&res)
-			h.endTurn(p, stay, e, &res)
+		if told {
+			return
 		}
+
+		if err := h.exited(p, e, recover()); decided {
+			u.abandon(&res, err)
+		} else {
+			res = h.crashed(p, e, &ran, err)
+			u.finish(&res, ran.encoded())
+		}
+
+		h.endTurn(p, stay, e, &ran, &res)
 	}()
 
 	done, err := h.admitTurn(p, b, e)
 	if err != nil {
 		told = true
-		h.endTurn(p, nil, e, new(skip(err)))
+
+		h.endTurn(p, nil, e, &ran, new(skip(err)))
 
 		return
 	}
@@ -54,30 +64,41 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 	}
 
 	stay = h.enter(p)
+
 	u.begin()
-	h.snapshot(p, e, &was)
-	res := h.runTurn(p, b, e, token, &ran)
+
+	res = h.runTurn(p, b, e, token, &ran)
+	decided = true
+
 	h.holdReply(p, b, e, &res)
-	h.rollBack(p, &was, e, to, &res)
-	u.finish(&res)
+	u.finish(&res, ran.encoded())
 	p.noteGrowth(e, &res)
 
 	if done != nil {
 		done()
 	}
 
-	if res.Refusal != "" && b == nil && !ran.called && e.Request.Want != WantNothing {
+	if res.Refusal != "" && b == nil && ran.turn == nil && e.Request.Want != WantNothing {
 		ran.unserved = e.Request.Body.Name
 	}
 
-	told, ran.untimed = true, ran.called && numbered(e) && h.keepsMany(p)
-	h.endTurn(p, stay, e, &res)
+	told = true
+
+	h.endTurn(p, stay, e, &ran, &res)
 	h.observers.ended(p, &ran, &res)
 }
 
 // endTurn reports the outcome of a turn. If that ended the process, it stays on this node until
 // its deactivation hook has returned.
-func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *handoff.Ran) {
+func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, ran *execution, res *handoff.Ran) {
+	if ver := e.Ver; ran.turn != nil {
+		if res.Refusal == "" {
+			ver++
+		}
+
+		ran.turn.snapshot.Close(h.images, &p.Content, ver)
+	}
+
 	if p.State == nil || h.builtinOf(p.kind, e) != nil { // only then can p have become, or ceased to be, poisoned or staged
 		h.poisoned.update(p)
 		h.observers.staged(p.Addr, p.Is(image.Staged))
@@ -87,7 +108,7 @@ func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *hando
 		h.observers.deferred(p.Addr, e.Timer, res.Refusal)
 	}
 
-	deactivated := h.leave(stay, e, res)
+	deactivated := h.leave(stay, e, ran.undone || res.Refusal != "")
 	res.Lingers = deactivated != nil
 	h.driver.Ran(p.shard, p.Addr, e.Turn, res)
 
@@ -97,13 +118,9 @@ func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *hando
 }
 
 // runHandler runs the handler of a request or timer.
-func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
+func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran *execution) handoff.Ran {
 	body, fired := &e.Request.Body, e.Request.Body.Name == ""
 	if fired {
-		if res, kept := h.runKept(p, e.Timer); kept {
-			return res
-		}
-
 		t, err := h.dueTimer(p, e.Timer)
 		if err != nil {
 			return refuse(err)
@@ -145,10 +162,6 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return skip(err)
 	}
 
-	if err := p.admitRetryable(m, e.Request); err != nil {
-		return skip(err)
-	}
-
 	message, err := codec.DecodeBody(m.Message, body)
 	if err != nil {
 		return refuse(fmt.Errorf("message %q: %w", body.Name, err))
@@ -161,7 +174,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 	return h.handle(p, m, message, e, token, ran)
 }
 
-func (t *timer) retires(k *kind.Kind) bool { return t.abandoned != nil || k.DropsTimer(t.body.Name) }
+func (t *timer) retires(k *kind.Kind) bool { return t.abandoned || k.DropsTimer(t.body.Name) }
 
 // dueTimer returns a timer that is still set and may fire.
 func (h *Host) dueTimer(p *process, id string) (*timer, error) {
@@ -224,6 +237,13 @@ func (h *Host) admit(p *process) error {
 // refusedTimerDelay is how long a timer waits after one of the [Hooks] has refused it.
 const refusedTimerDelay = 5 * time.Second
 
+// postpone lets the timer of a refused turn, if there is one, fire again after a delay.
+func (h *Host) postpone(p *process, e *handoff.Effect, delay time.Duration) {
+	if e.Timer != "" {
+		h.schedule(p, nil, e.Timer, h.now()+int64(delay))
+	}
+}
+
 // admitHandler returns an error if a handler may not run on p now. A timer stays due, and fires again.
 func (h *Host) admitHandler(p *process, m *kind.Handler, e *handoff.Effect) (err error) {
 	if h.AdmitWrite != nil && !m.Query {
@@ -234,112 +254,53 @@ func (h *Host) admitHandler(p *process, m *kind.Handler, e *handoff.Effect) (err
 		err = h.AdmitHandler(p.shard, p.Addr, m, e.Request, e.Expires)
 	}
 
-	if err != nil && e.Timer != "" {
-		h.schedule(p, nil, e.Timer, h.now()+int64(refusedTimerDelay))
+	if err == nil && background(e) && p.kind.RetryOf(m).Attempts == 1 { // it must not run again if its failure cannot be kept
+		err = p.admitDeadLetter()
+	}
+
+	if err != nil {
+		h.postpone(p, e, refusedTimerDelay)
 	}
 
 	return err
 }
 
-func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
-	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, handler: m, reads: m.Query}
-
+func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effect, token segue.Token, ran *execution) handoff.Ran {
+	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, handler: m, reads: m.Query, exists: p.State != nil}
 	if t.state == nil || p.kind.Activate != nil {
 		state, res := h.prepare(p, e, !m.Query && !m.MustExist)
 		if state == nil {
 			return res
 		}
 
-		t.state = state
+		t.state, t.exists = state, t.exists || res.Exists
 	}
 
-	if h.keepPanicked(p, e.Request) {
-		p.Create(t.state) // only a process that exists can have timers
+	if !m.Query {
+		if err := t.snapshot.Take(h.images, &p.Content, t.state, e.Ver); err != nil {
+			h.postpone(p, e, refusedTimerDelay)
 
-		return handoff.Ran{Reply: h.reply(p, m, nil, e.Request), Exists: true}
+			return h.failedToStart(p, e, "encode", err)
+		}
 	}
 
 	if e.Timer != "" {
-		ran.fired = h.consume(p, e.Timer)
+		t.fire(h.firing(p, e.Timer))
 	}
 
 	if e.Request != nil && e.Request.Trace != "" {
 		t.ensureExtras().span = h.Span(e.Request.Trace, t, m.Name)
 	}
 
-	ran.called = true
-
+	ran.turn = t
 	reply, err := h.call(t, m, message)
-	fired := ran.fired
-	ran.fired = firing{}
 
-	if t.panicked {
-		h.observers.failed(p, m.ID, err.Error(), false)
-		h.observers.panicked(m.ID, err)
-
-		return h.crashed(p, m, e, fired, err)
-	}
-
-	if err := t.peekExtras().refused; err != nil {
-		return refuse(err)
-	}
-
-	h.observers.ending(p, t.ended)
-
-	if p.State == nil && h.Created != nil {
-		h.Created(t.state)
-	}
-
-	p.Create(t.state)
-
-	res := handoff.Ran{}
-
-	switch {
-	case e.Timer != "": // a timer has no caller
-	case err != nil:
-		res.Reply = h.errorReply(p, e.Request, err)
-	default:
-		res.Reply = h.reply(p, m, reply, e.Request)
-	}
-
-	switch {
-	case res.Reply.Code != "" && t.unserved(): // the rollout is at fault, not the handler
-	case res.Reply.Code != "":
-		h.observers.declined(p, m, &e.Request.Body, res.Reply.Detail)
-		h.observers.failed(p, m.ID, res.Reply.Detail, res.Reply.Body.Bytes != nil)
-	case err != nil:
-		h.timerFailed(t, m, e.Timer, err)
-	default:
-		h.observers.succeeded(p, m.ID)
-		ran.succeeded = true
-	}
-
-	if err != nil && (fired.timer != nil || e.Request.Want == WantNothing) {
-		h.retryOrDrop(t, m, e, fired, err)
-	}
-
-	h.applyTurn(p, t)
-	res.Exists = p.Remains()
-
-	return res
+	return h.conclude(e, ran, reply, err)
 }
 
-// timerFailed reports the error of a timer's handler, which no reply carries.
-func (h *Host) timerFailed(t *Turn, m *kind.Handler, id string, err error) {
-	t.Log().Warn("timer handler returned an error", "timer", id, "err", err)
-
-	if !t.unserved() {
-		h.observers.failed(t.p, m.ID, fmt.Sprint(err), h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil) // fmt recovers if Error panics
-	}
-
-	if h.TimerFailed != nil {
-		h.TimerFailed()
-	}
-}
-
-// exited is the outcome of a turn that did not complete. The value r is that of a panic outside
-// the handler, or nil if the handler ended its goroutine, as FailNow of a test does.
-func (h *Host) exited(p *process, e *handoff.Effect, fired firing, r any) handoff.Ran {
+// exited logs and describes a turn that did not complete. The value r is that of a panic outside
+// the handler, or nil if code of the service ended its goroutine, as FailNow of a test does.
+func (h *Host) exited(p *process, e *handoff.Effect, r any) error {
 	what := cmp.Or(e.Request.Body.Name, "timer "+e.Timer)
 
 	err := fmt.Errorf("%s called runtime.Goexit", wiretext.HandlerCrash(what))
@@ -349,57 +310,20 @@ func (h *Host) exited(p *process, e *handoff.Effect, fired firing, r any) handof
 
 	h.log.Error("turn did not complete", "process", p.Addr.String(), "err", err, "stack", string(debug.Stack()))
 
-	var m *kind.Handler
-	if p.kind != nil {
-		m = p.kind.Handlers[what]
-	}
-
-	if m != nil {
-		h.observers.failed(p, m.ID, err.Error(), false)
-		h.observers.panicked(m.ID, err)
-	}
-
-	return h.crashed(p, m, e, fired, err)
+	return err
 }
 
-// crashed is the outcome of a turn whose handler did not return. It poisons an existing process.
-func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, fired firing, err error) handoff.Ran {
-	h.timerPanicked(p, fired, err)
+// crashed is the outcome of a turn that has exited before it was committed or undone.
+func (h *Host) crashed(p *process, e *handoff.Effect, ran *execution, err error) handoff.Ran {
+	if ran.turn != nil {
+		ran.turn.panicked = true
 
-	if m != nil && m.Query { // a query is read-only, so the state is intact
-		return handoff.Ran{Refusal: segue.ErrPoisoned.Code(), Detail: recovered(fmt.Sprintf("%s: %v", p.Addr, err))}
+		return h.conclude(e, ran, nil, err)
 	}
 
-	refusal := fmt.Errorf("%w: %w", err, segue.ErrPoisoned)
+	h.postpone(p, e, refusedTimerDelay)
 
-	res := panicked(e, refusal)
-	res.Damaged = p.State != nil // until it is rolled back
-
-	if m != nil && h.awaitResend(p, e.Request, err) {
-		res.Refusal = segue.ErrRetry.Code()
-	}
-
-	switch {
-	case p.State == nil:
-	case p.kind.Snapshot && m != nil: // the pre-turn snapshot will restore it, so skip encoding the damaged state
-		p.Poison(refusal.Error())
-	default:
-		if err := h.images.PoisonKeeping(&p.Content, err); err != nil {
-			h.log.Warn("failed to encode a state after a handler panic", "process", p.Addr.String(), "err", err)
-		}
-	}
-
-	return res
-}
-
-// panicked is the outcome of a turn in which code of the service panicked.
-func panicked(e *handoff.Effect, err error) handoff.Ran {
-	res := refuse(err)
-	if e.Mode == handoff.Exec && !e.Recall { // a delegated process returns to the source, with its state before the turn
-		res.Failed = res.Detail
-	}
-
-	return res
+	return refuse(panicError(p, err))
 }
 
 // create returns the first state of a process.
@@ -412,27 +336,6 @@ func (h *Host) create(p *process) (state any, err error) {
 	}()
 
 	return p.kind.Init(p.Addr.Key), nil
-}
-
-// reply encodes the result of a handler. If it cannot be sent or cached for a retry, the reply is
-// an error, but the turn still counts.
-func (h *Host) reply(p *process, m *kind.Handler, reply any, req *handoff.Request) handoff.Reply {
-	if req.Want == WantNothing {
-		return handoff.Reply{Body: handoff.Body{Name: m.Name}}
-	}
-
-	body, err := codec.EncodeReply(m.Reply, reply, &req.Body, req.Want)
-
-	if size, most := len(body.Bytes), h.LimitsOf(p.Addr.Kind).Reply(req); err == nil && size > most {
-		err = fmt.Errorf("it has %d bytes, but at most %d can be cached for retries; return less, make the message a query, or "+
-			"raise the kind's limit: %w", size, most, segue.ErrTooLarge)
-	}
-
-	if err != nil {
-		return handoff.Reply{Code: segue.CodeOf(err), Detail: fmt.Sprintf("%s, the reply of %q: %v", p.Addr, m.Name, err)}
-	}
-
-	return handoff.Reply{Body: body}
 }
 
 // call runs the handler and catches its panics.
@@ -452,67 +355,19 @@ func (h *Host) call(t *Turn, m *kind.Handler, message any) (reply any, err error
 	return m.Run(t, t.state, message)
 }
 
-// applyTurn carries out what the turn asked for.
-func (h *Host) applyTurn(p *process, t *Turn) {
-	asks := t.peekExtras()
-	if len(asks.sent) == 0 && len(asks.set) == 0 && !t.ended {
-		return // the common case, which needs neither the lock nor the clock
-	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	if p.dropped {
-		return
-	}
-
-	if len(asks.sent) > 0 {
-		p.SetOutbox(append(p.Outbox(), asks.sent...))
-		h.OutboxReady(p.Addr)
-	}
-
-	if t.ended {
-		h.clearTimers(p)
-		p.End()
-
-		return
-	}
-
-	if len(asks.set) == 0 {
-		return // a turn that only sends does not read the clock
-	}
-
-	now := h.now()
-
-	for id, set := range asks.set {
-		if x := p.timers[id]; x != nil {
-			h.settleKept(p, x)
-			h.timers.disarm(x)
-			delete(p.timers, id)
-		}
-
-		p.deleteTimerNotes(id) // the rollback after a panic can leave notes without their timer
-
-		if set == nil {
-			continue
-		}
-
-		p.setPeriod(id, set.period)
-		p.setRetryNote(id, set.retry)
-
-		if at := h.orphaned[p.shard].Load(); at != 0 && now-at < int64(riskyFor) && set.after < riskyWithin {
-			p.SetNote(riskyTimer+id, nil)
-		}
-
-		h.putTimer(p, &timer{id: id, due: now + int64(set.after), body: set.body})
-	}
+// An execution collects what is known of a turn beside its result.
+type execution struct {
+	handler           *kind.Handler // nil if none was due to run
+	turn              *Turn         // nil if none has run
+	succeeded, undone bool
+	unserved          string // the message of a call that was refused before its handler
 }
 
-// A measurement collects what is recorded of a turn when it has ended.
-type measurement struct {
-	handler           *kind.Handler // nil if none ran
-	called, succeeded bool
-	untimed           bool   // its duration is reported as 0; see [Host.keepsMany]
-	unserved          string // the message of a call that was refused before its handler
-	fired             firing // the timer whose handler is running
+// encoded returns the value for [image.Envelope].State, if a handler's turn has it.
+func (x *execution) encoded() []byte {
+	if x.turn == nil {
+		return nil
+	}
+
+	return x.turn.snapshot.Encoded()
 }

@@ -120,12 +120,11 @@ type Hooks struct {
 	InReplay func() bool
 	// Span begins the span of a turn whose caller has one.
 	Span func(caller string, t *Turn, message string) Span
-	// Recall fetches one version of a process's record from its mirror.
-	Recall func(mirror segue.NodeID, of segue.Address, ver uint64) ([]byte, error)
+	// WaitsFor returns the tags (see [Turn.reserve]) that the refusals of a sender's messages list: those of one receiver if it is
+	// blocked, and otherwise those of all. Optional.
+	WaitsFor func(from segue.Address, to string) []string
 	// Durable holds the kinds that this node stores.
 	Durable map[string]bool
-	// Stored reads one version of a durable process's record from the store.
-	Stored func(of segue.Address, ver uint64) ([]byte, error)
 }
 
 // New returns a host without processes.
@@ -460,7 +459,7 @@ func (h *Host) armAll(p *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, t := range slices.SortedFunc(maps.Values(p.timers), func(a, b *timer) int { return cmp.Compare(a.due, b.due) }) {
+	for _, t := range slices.SortedFunc(maps.Values(p.timers), (*timer).compare) {
 		h.timers.arm(t) // an overdue timer fires at once, so the order matters
 	}
 }

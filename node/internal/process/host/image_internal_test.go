@@ -238,7 +238,7 @@ func afterTurn(to handoff.Peer, set handoff.Effect) func(*testing.T, *Host, *pro
 			j.Pages.Set(0, first) // the only entry of a delta
 		}
 
-		u.finish(&res)
+		u.finish(&res, nil)
 
 		if res.Failed+res.Unstored != "" {
 			t.Fatal(res.Failed, res.Unstored)
@@ -274,7 +274,7 @@ var ways = []way{
 
 		return [][]byte{backedUp(t, h, p, e)}
 	}},
-	{name: "recall", in: rolledBack, without: conditions[1:], out: func(t *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
+	{name: "recall", in: activated, without: conditions[1:], out: func(t *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
 		t.Helper()
 
 		record, err := h.MirroredRecord(0, e.Process, e.Ver, handoff.Sealed{}, handoff.Peer{})

@@ -28,13 +28,13 @@ func (h *Host) runLoader(p *process, e *handoff.Effect) handoff.Ran {
 }
 
 // firstState returns the state of a new process, from its loader or else from Init. If it
-// returns nil, res is the outcome of the turn.
+// returns nil, res is the outcome of the turn. Otherwise res.Exists says that the loader has found it.
 func (h *Host) firstState(p *process, e *handoff.Effect, mayInit bool) (state any, res handoff.Ran) {
 	state, err := h.callLoader(p, e)
 
 	switch {
 	case err == nil:
-		return state, res
+		return state, handoff.Ran{Exists: true}
 	case !errors.Is(err, segue.ErrNotFound):
 		return nil, h.loadFailed(p, e, err)
 	case !mayInit:
@@ -46,15 +46,11 @@ func (h *Host) firstState(p *process, e *handoff.Effect, mayInit bool) (state an
 		return state, res
 	}
 
-	if e.Request.Body.Resets() {
-		return nil, refuse(err)
-	}
-
 	if m := p.kind.Handlers[e.Request.Body.Name]; m != nil {
 		h.observers.panicked(m.ID, err)
 	}
 
-	return nil, panicked(e, err)
+	return nil, refuse(err)
 }
 
 func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) {

@@ -54,7 +54,7 @@ func (h *Host) StillDue(addr segue.Address, timer string) (due bool) {
 		defer p.mu.Unlock()
 
 		if t := p.timers[timer]; t != nil {
-			due = t.due <= h.now() && !t.kept
+			due = t.due <= h.now()
 		} else if stay := h.residents[shard].of(p); stay != nil && timer == arrivalTimer {
 			due = stay.state == nil
 		}

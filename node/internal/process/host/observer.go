@@ -28,8 +28,6 @@ type Observer struct {
 	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)
 	// Ended is called when the outcome of a handler's turn has been reported. The next turn may have begun.
 	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
-	// Slowed is called in addition for a turn that a [Trial] has slowed. Ended then gets a duration of 0.
-	Slowed func(took time.Duration)
 	// Ending is called when a handler ends a process that existed before its turn.
 	Ending func(shard segue.ShardID, addr segue.Address)
 	// Finished is called after every turn, without the lock of the shard. The next turn may have begun.
@@ -104,19 +102,10 @@ func (list observers) panicked(id kind.FuncID, err error) {
 	}
 }
 
-func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
-	took := res.Took
-	if ran.untimed {
-		took = 0
-	}
-
+func (list observers) ended(p *process, ran *execution, res *handoff.Ran) {
 	for _, o := range list {
 		if o.Ended != nil && ran.handler != nil {
-			o.Ended(p.shard, p.Addr, ran.handler, took, ran.succeeded)
-		}
-
-		if o.Slowed != nil && ran.untimed {
-			o.Slowed(res.Took)
+			o.Ended(p.shard, p.Addr, ran.handler, res.Took, ran.succeeded)
 		}
 
 		if o.Unserved != nil && ran.unserved != "" {

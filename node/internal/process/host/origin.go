@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/core/image"
 )
 
 // An Origin identifies a failed message or timer through its forms: pending retry, dead letter and
@@ -27,7 +28,7 @@ func OriginOf(id handoff.ClientID) (o Origin) {
 
 // OriginOfTimer returns the origin of the message that a timer holds, or else of the timer itself.
 func OriginOfTimer(id string) (o Origin) {
-	rest, held := strings.CutPrefix(id, heldPrefix)
+	rest, held := strings.CutPrefix(id, image.HeldPrefix)
 	digits, _, _ := strings.Cut(rest, "/")
 
 	origin, err := hex.DecodeString(digits)
@@ -60,4 +61,6 @@ func DeriveID(id handoff.ClientID, salt string) handoff.ClientID {
 }
 
 // newTimerID returns the ID of a timer that holds the message for a retry. Its form is part of the record format.
-func (o Origin) newTimerID() string { return heldPrefix + hex.EncodeToString(o[:]) + "/" + rand.Text() }
+func (o Origin) newTimerID() string {
+	return image.HeldPrefix + hex.EncodeToString(o[:]) + "/" + rand.Text()
+}

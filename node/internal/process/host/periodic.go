@@ -45,28 +45,3 @@ func (p *process) periodOf(id string) time.Duration {
 
 	return 0
 }
-
-// consume removes the timer that fires in this turn or, if it is periodic, schedules its next
-// tick. Missed ticks are skipped.
-func (h *Host) consume(p *process, id string) firing {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	f := p.firing(id)
-	if f.timer == nil || f.period == 0 {
-		delete(p.timers, id)
-		p.deleteTimerNotes(id)
-
-		return f
-	}
-
-	now := h.now()
-	next := &timer{p: p, id: id, due: now + int64(f.period-f.sinceTick(now)), body: f.body, index: -1}
-
-	p.DeleteNote(riskyTimer + id)
-	p.DeleteNote(extRetry + id)
-	p.timers[id] = next
-	h.timers.arm(next)
-
-	return f
-}

@@ -88,8 +88,8 @@ func (h *Host) suspect(p *process) {
 		t.held = false
 		note, known := p.Notes()[riskyTimer+id]
 
-		switch kept, own := h.keptHere(p, id); {
-		case t.due+int64(kept.wait) > h.now(), own && kept.wait == 0: // its handler was not about to run
+		switch {
+		case t.due > h.now(): // its handler was not about to run
 		case died && string(note) == tried && h.Durable[p.Addr.Kind] &&
 			crashlog.MaxCrashes+len(p.Notes()[timerCrashes+id]) < crashlog.MaxDurableCrashes:
 			p.SetNote(timerCrashes+id, append(slices.Clip(p.Notes()[timerCrashes+id]), 'x'))
@@ -115,7 +115,8 @@ func (h *Host) giveUpTimer(p *process, t *timer) {
 		return
 	}
 
-	h.abandonTimer(p, p.firing(t.id), abandonment{reason: "its handler may have crashed two or more nodes; check their logs"})
+	t.abandoned = true // only a turn can make the dead letter, because only a turn is mirrored and stored
+
 	h.TimerDropped()
 	h.log.Error("dropping a timer that may have crashed two nodes: check their logs",
 		"process", p.Addr.String(), "timer", t.id, "message", t.body.Name)

@@ -57,7 +57,7 @@ func TestTimersOfTheDead(t *testing.T) {
 			switch x := p.timers[id]; {
 			case x == nil:
 				got = "is lost"
-			case x.abandoned != nil:
+			case x.abandoned:
 				got = "is given up"
 			case h.holds(p, x):
 				got = "waits"

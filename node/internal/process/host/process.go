@@ -1,9 +1,7 @@
 package host
 
 import (
-	"cmp"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -21,6 +19,7 @@ type process struct {
 
 	kind *kind.Kind      // nil if this release does not define it
 	in   *inbound        // received records and chunks that are not in the content yet
+	sent *tally          // of its outbox and dead letters; nil until a turn sends
 	slot *throttle.Slots // in which its latest turn took a slot, if any
 
 	mu       sync.Mutex // guards the fields below: timers fire from outside
@@ -92,7 +91,7 @@ func (h *Host) loadArrived(p *process) string {
 
 // adopt gives a process the content and the timers of a record.
 func (h *Host) adopt(p *process, r *handoff.Record) {
-	p.Unweighed = 0
+	p.Unweighed, p.sent = 0, nil
 
 	h.images.Open(&p.Content, r)
 	h.notifyOutbox(p)
@@ -101,26 +100,6 @@ func (h *Host) adopt(p *process, r *handoff.Record) {
 	h.poisoned.update(p)
 	h.observers.staged(p.Addr, p.Is(image.Staged))
 	h.suspect(p)
-}
-
-func (h *Host) setTimers(p *process, list []handoff.Timer) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	p.timers = nil
-	if p.dropped || len(list) == 0 {
-		return
-	}
-
-	now := h.now()
-	p.timers = make(map[string]*timer, len(list))
-
-	list = slices.SortedFunc(slices.Values(list), func(a, b handoff.Timer) int { return cmp.Compare(a.Remaining, b.Remaining) })
-
-	for _, t := range list { // an overdue timer keeps its time, from which a periodic one counts its next tick
-		p.timers[t.ID] = &timer{p: p, id: t.ID, due: now + max(t.Remaining, -int64(never)), body: t.Body, index: -1}
-		h.timers.arm(p.timers[t.ID])
-	}
 }
 
 // envelope parses any record that has arrived for a process, and adds the process's timers to env.
@@ -134,12 +113,7 @@ func (h *Host) envelope(p *process, env image.Envelope) (image.Envelope, error) 
 		return env, err
 	}
 
-	now := h.now()
-	env.Timers = make([]handoff.Timer, 0, len(p.timers))
-
-	for _, t := range p.timers {
-		env.Timers = append(env.Timers, handoff.Timer{ID: t.id, Remaining: t.due - now, Body: t.body})
-	}
+	env.Timers, env.Due = p.encodeTimers(h.now())
 
 	return env, err
 }

@@ -109,7 +109,7 @@ func (h *Host) enter(p *process) *resident {
 
 // leave ends a turn, and retires the resident if its state is gone or was replaced. If that
 // starts a deactivation hook that may read the state, the result is closed when the hook returns.
-func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactivated <-chan struct{}) {
+func (h *Host) leave(r *resident, e *handoff.Effect, undone bool) (deactivated <-chan struct{}) {
 	if r == nil {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactiva
 	case r.reason != "":
 		h.finish(s, r)
 	case !p.Is(image.Live):
-		h.retire(s, r, endReason(e, res))
+		h.retire(s, r, endReason(e, undone))
 
 		if r.reason != kind.Reset && r.deactivate != nil {
 			return s.closing[p.Addr]
@@ -179,9 +179,9 @@ func (h *Host) StopLingering() { close(h.overdue) }
 
 func (r *resident) expiry() int64 { return r.used + int64(min(r.p.kind.IdleTimeout, never)) }
 
-func endReason(e *handoff.Effect, res *handoff.Ran) kind.Reason {
+func endReason(e *handoff.Effect, undone bool) kind.Reason {
 	switch {
-	case res.Refusal != "", e.Request.Body.Recovers():
+	case undone, e.Request.Body.Recovers():
 		return kind.Reset
 	case e.Timer == idleTimer:
 		return kind.Expired
@@ -204,7 +204,7 @@ func (h *Host) schedule(p *process, previous *timer, id string, due int64) *time
 
 // expire ends a process that has had no request for the idle timeout.
 func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
-	held, _ := p.backlogs()
+	held := p.held()
 
 	s := &h.residents[p.shard]
 	s.mu.Lock()
@@ -222,7 +222,7 @@ func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
 		return noop()
 	}
 
-	h.applyTurn(p, &Turn{ended: true})
+	h.applyTurn(&Turn{p: p, ended: true}, nil)
 
 	return handoff.Ran{}
 }

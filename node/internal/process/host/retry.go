@@ -17,21 +17,22 @@ import (
 // A pending retry is a timer of the process whose handler failed, with a record entry (a note) that counts the
 // attempts. Every release can therefore move, store and fire it. See docs/internals/processes.md#retries.
 
-const (
-	// Followed by a timer's ID, this names the record entry with its [retryNote]. It must not change.
-	extRetry = "retry/"
-	// This begins the ID of a timer that holds a sent message for its retry. It must not change.
-	heldPrefix = "$retry/"
-)
+// extRetry, followed by a timer's ID, names the record entry with its [retryNote]. It must not change.
+const extRetry = "retry/"
 
-// A process that holds this many sent messages, or bytes of them, leaves further ones with their senders.
+// A process that holds this many sent messages, or bytes of them, leaves further ones that fail with their senders.
 const (
 	maxHeld      = 1024
 	maxHeldBytes = 1 << 20
 )
 
+const (
+	trialDelay        = time.Minute // between the repetitions of a last attempt that must not be the last
+	backpressureDelay = time.Second // before a timer that has met a full queue fires again
+)
+
 // retryDelay returns the delay after a number of failures.
-func retryDelay(r *kind.RetryPolicy, failures int) time.Duration {
+func retryDelay(r kind.RetryPolicy, failures int) time.Duration {
 	d := min(r.MaxDelay, never)
 	if doublings := failures - 1; r.Delay <= d>>doublings {
 		d = r.Delay << doublings
@@ -47,39 +48,26 @@ type Failure string
 const (
 	Retried      Failure = "retried"
 	DeadLettered Failure = "dead_letter"
-	Dropped      Failure = "dropped"
-	Kept         Failure = "kept" // for a rollback; see [Trial]
+	Dropped      Failure = "dropped" // the next tick of a periodic timer has replaced it
 )
 
-// A retryNote describes a pending retry. It is encoded as two decimal numbers, which a [keepNote] may follow.
+// A retryNote describes a pending retry. It is encoded as three decimal numbers; Segue 0.7.0 writes two, which text may follow.
 type retryNote struct {
 	failures int
 	late     time.Duration // how long after a tick of its period the timer is due
-	kept     keepNote
+	// The cause of the first attempt is not that of the timer, because Segue 0.7.0 deletes this note when it sets the timer again,
+	// but keeps the [timerDetail].
+	cause cause
 }
-
-// owesLetter reports whether a further failure makes a dead letter even without a policy, because another release would have.
-func (n retryNote) owesLetter() bool { return n.failures > 0 || n.kept.reason != "" }
 
 // retryNoteOf returns the zero value unless a timer is a pending retry.
 func (p *process) retryNoteOf(id string) (n retryNote) {
 	if note := p.Notes()[extRetry+id]; note != nil {
-		_, _ = fmt.Sscan(string(note), &n.failures, &n.late) // after an error the count starts again
+		_, _ = fmt.Sscan(string(note), &n.failures, &n.late, &n.cause) // after an error the count starts again
 		n.failures = max(n.failures, 1)
-		n.kept = parseKeepNote(note)
-
-		if n.kept.release != "" {
-			n.failures = 0 // the attempts of a release on trial do not count
-		}
 	}
 
 	return n
-}
-
-func (p *process) setRetryNote(id string, n retryNote) {
-	if n != (retryNote{}) {
-		p.SetNote(extRetry+id, n.kept.appendTo(fmt.Appendf(nil, "%d %d", n.failures, int64(n.late))))
-	}
 }
 
 // pruneRetryNotes deletes the notes of retries that a stored record still has, because an older version of Segue fired
@@ -93,173 +81,94 @@ func (p *process) pruneRetryNotes() {
 }
 
 // holdsMessage reports whether t is the retry of a sent message.
-func (t *timer) holdsMessage() bool { return strings.HasPrefix(t.id, heldPrefix) }
+func (t *timer) holdsMessage() bool { return strings.HasPrefix(t.id, image.HeldPrefix) }
 
-// A backlog measures some timers of a process.
+// A backlog measures the sent messages that wait for a retry.
 type backlog struct{ count, bytes int }
 
-func (b *backlog) add(t *timer) { b.count, b.bytes = b.count+1, b.bytes+len(t.body.Bytes) }
-
-func (b *backlog) full() bool { return b.count >= maxHeld || b.bytes >= maxHeldBytes }
-
-// backlogs measures the sent messages that wait for a retry, and the timers and messages that are kept for a rollback.
-func (p *process) backlogs() (held, kept backlog) {
+func (p *process) held() (b backlog) {
 	if len(p.Notes()) == 0 {
-		return held, kept
+		return b
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for id, t := range p.timers {
-		if p.keeps(id) {
-			kept.add(t)
-		} else if t.holdsMessage() {
-			held.add(t)
+	for _, t := range p.timers {
+		if t.holdsMessage() {
+			b.count, b.bytes = b.count+1, b.bytes+len(t.body.Bytes)
 		}
 	}
 
-	return held, kept
+	return b
 }
 
 // atTimerLimit reports whether a process has no room for a timer beside those that a turn adds.
-// Held messages and kept timers have limits of their own.
+// Held messages have a limit of their own.
 func (p *process) atTimerLimit(added int) bool {
 	count := p.timerCount() + added
-	if count < MaxTimers {
-		return false
-	}
 
-	held, kept := p.backlogs()
-
-	return count-held.count-kept.count >= MaxTimers
+	return count >= MaxTimers && count-p.held().count >= MaxTimers
 }
 
-// admitRetryable returns an error for a sent message that p could not keep after a failure.
-func (p *process) admitRetryable(m *kind.Handler, req *handoff.Request) error {
-	if req.Want != WantNothing || p.kind.RetryOf(m) == nil {
-		return nil
-	}
+// retry keeps the timer or sent message of a turn that was undone, and returns the outcome of the turn.
+func (h *Host) retry(t *Turn, e *handoff.Effect, err error) handoff.Ran {
+	p, policy := t.p, t.p.kind.RetryOf(t.handler)
 
-	if held, _ := p.backlogs(); held.full() {
-		return fmt.Errorf("%s holds %d failed messages of %d bytes for retries: %w", p.Addr, held.count, held.bytes, segue.ErrMailboxFull)
-	}
-
-	return p.admitDeadLetter()
-}
-
-// A firing is a timer as it was when its turn began. The zero value stands for a request.
-type firing struct {
-	*timer
-
-	note   retryNote
-	period time.Duration
-}
-
-// firing describes a timer. The lock of p is held.
-func (p *process) firing(id string) firing {
-	return firing{timer: p.timers[id], note: p.retryNoteOf(id), period: p.periodOf(id)}
-}
-
-// sinceTick returns the time since the latest tick of a periodic timer's schedule.
-func (f firing) sinceTick(now int64) time.Duration {
-	return (time.Duration(now-f.due) + f.note.late) % f.period
-}
-
-// retryOrDrop settles a timer or sent message whose handler has returned an error.
-func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing, err error) {
-	p := t.p
-	policy := t.p.kind.RetryOf(m)
-	note := retryNote{failures: f.note.failures + 1}
-	_, replaced := t.peekExtras().set[e.Timer]
-	final := t.ended || (policy == nil && h.Trial() != nil && h.tookEffect(t, err))
-
-	if f.timer == nil {
-		f.timer = h.heldMessage(e.Request)
-	}
-
-	switch {
-	case replaced:
-		h.countFailure(Dropped)
-
-		return
-	case policy == nil && !f.note.owesLetter():
-		h.giveUp(p, f, "", final)
-
-		return
-	case policy == nil || note.failures >= policy.Attempts || t.ended:
-		h.giveUp(p, f, fmt.Sprintf("attempt %d failed: %v", note.failures, err), final)
-
-		return
-	}
-
-	wait := retryDelay(policy, note.failures)
-	if f.period > 0 {
-		note.late = (f.sinceTick(h.now()) + wait) % f.period
-	}
-
-	t.request(f.id, &timerRequest{after: wait, period: f.period, body: f.ownBody(), retry: note})
-	h.countFailure(Retried)
-}
-
-// tookEffect reports whether a failed turn has declined on purpose, sent a message or set a timer. Only a retry policy says that
-// such a handler may run again.
-func (h *Host) tookEffect(t *Turn, err error) bool {
-	asks := t.peekExtras()
-	for _, set := range asks.set {
-		if set != nil {
-			return true
+	if policy.Attempts > 1 {
+		if res, waits := h.backpressure(t, e, err); waits {
+			return res
 		}
 	}
 
-	return len(asks.sent) > 0 || h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil
-}
+	f, res := t.peekExtras().fired, handoff.Ran{}
+	note := retryNote{failures: f.note.failures + 1, cause: causeOf(e, f)}
 
-// heldMessage returns a timer, not yet set, for a sent message that has failed.
-func (h *Host) heldMessage(req *handoff.Request) *timer {
-	return &timer{id: OriginOf(req.Client).newTimerID(), due: h.now(), body: req.Body}
-}
+	if e.Timer == "" {
+		f.timer = &timer{id: OriginOf(e.Request.Client).newTimerID(), body: e.Request.Body}
+		f.body.Bytes = slices.Clone(f.body.Bytes) // the memory of a request is reused
+		res.Reply = handoff.Reply{Code: segue.ErrHandler.Code(), Detail: wire.Clip(fmt.Sprint(err), MaxDeadReason)}
+	}
 
-// ownBody returns a body that outlasts the turn. The memory of a request is reused.
-func (t *timer) ownBody() handoff.Body {
-	body := t.body
-	body.Bytes = slices.Clone(body.Bytes)
+	wait, last := retryDelay(policy, note.failures), note.failures >= policy.Attempts
+	if last && policy.Attempts > 1 && (h.Trial() != nil || p.admitDeadLetter() != nil) { // a rollback or an operator may still help
+		wait, last = trialDelay, false
+		note.failures = policy.Attempts - 1
+	}
 
-	return body
-}
-
-// giveUp settles a timer or sent message that this release will not run again: as a dead letter with the reason or, if that is
-// empty, by dropping it. On trial that is put off, unless the failure is final.
-func (h *Host) giveUp(p *process, f firing, reason string, final bool) {
-	keep := !final && h.mayKeep(p, f.body)
+	if t.exists || !last { // only a process that exists can have timers
+		h.install(p, t.state)
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if f.period > 0 && p.admitDeadLetter() != nil { // failing ticks must not add dead letters without limit
-		reason = ""
+	switch due := h.now() + int64(wait); {
+	case p.dropped:
+	case last:
+		h.consume(p, f)
+		h.addDeadLetters(p, fmt.Sprintf("attempt %d failed: %v", note.failures, err), handoff.Timer{ID: f.id, Body: f.body})
+	case f.period > 0 && due >= f.nextTick():
+		h.consume(p, f)
+		h.countFailure(Dropped)
+	default:
+		h.setRetry(p, f, due, note)
 	}
 
-	switch {
-	case keep && f.period == 0:
-		h.keep(p, f, reason)
-		h.countFailure(Kept)
-
-		return
-	case keep && reason == "": // the next tick takes the place of this one, so its outcome cannot wait
-		h.keep(p, f, "")
-	}
-
-	h.settleFailure(p, f.timer, reason)
+	return res
 }
 
-// settleFailure makes a failed timer a dead letter, or drops it if the reason is empty. The lock of p is held.
-func (h *Host) settleFailure(p *process, t *timer, reason string) {
-	if reason == "" {
-		h.countFailure(Dropped)
-	} else {
-		h.addDeadLetters(p, reason, handoff.Timer{ID: t.id, Body: t.ownBody()})
+// setRetry sets a failed timer again. The lock of p is held.
+func (h *Host) setRetry(p *process, f firing, due int64, n retryNote) {
+	if f.period > 0 {
+		n.late = f.period - time.Duration(f.nextTick()-due)
 	}
+
+	h.removeTimer(p, f.id)
+	p.setPeriod(f.id, f.period)
+	p.SetNote(extRetry+f.id, fmt.Appendf(nil, "%d %d %d", n.failures, int64(n.late), n.cause))
+	h.putTimer(p, f.again(due))
+	h.countFailure(Retried)
 }
 
 func (h *Host) countFailure(f Failure) {
@@ -268,68 +177,15 @@ func (h *Host) countFailure(f Failure) {
 	}
 }
 
-// An abandonment says what becomes of a timer that cannot complete.
-type abandonment struct {
-	reason string // see [Host.giveUp]
-	tick   bool   // only this tick of a periodic timer has failed
-}
-
-// abandonTimer rearms a timer that cannot complete, so that [Host.retireTimer] gives it up. That needs a
-// new turn, because a turn that panicked or crashed is neither mirrored nor stored. The lock of p is held.
-func (h *Host) abandonTimer(p *process, f firing, a abandonment) {
-	h.putTimer(p, &timer{id: f.id, due: f.due, body: f.body, abandoned: &a})
-	p.setRetryNote(f.id, f.note)
-}
-
-// putTimer sets a timer in place of any with its ID. The lock of p is held.
-func (h *Host) putTimer(p *process, t *timer) {
-	if before := p.timers[t.id]; before != nil {
-		h.timers.disarm(before)
-	}
-
-	if p.timers == nil {
-		p.timers = map[string]*timer{}
-	}
-
-	t.p, t.index = p, -1
-	p.timers[t.id] = t
-	h.timers.arm(t)
-}
-
-// timerPanicked abandons a timer whose handler has panicked, if it fires once and has a retry policy, if it holds a sent message,
-// or if the release is on trial.
-func (h *Host) timerPanicked(p *process, f firing, err error) {
-	if f.timer == nil {
-		return
-	}
-
+// retireTimer is the turn of a timer that was abandoned, or whose message the kind drops.
+func (h *Host) retireTimer(p *process, t *timer) handoff.Ran {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if p.dropped || p.kind == nil {
-		return
-	}
+	h.removeTimer(p, t.id)
 
-	m := p.kind.Handlers[f.body.Name]
-	retried := f.note.owesLetter() || (m != nil && p.kind.RetryOf(m) != nil)
-
-	if f.holdsMessage() || (f.period == 0 && retried) {
-		h.abandonTimer(p, f, abandonment{reason: err.Error()})
-	} else if h.trial.Load() != nil {
-		h.abandonTimer(p, f, abandonment{tick: f.period > 0})
-	}
-}
-
-// retireTimer is the turn of a timer that was abandoned, or whose message the kind drops.
-func (h *Host) retireTimer(p *process, t *timer) handoff.Ran {
-	if t.abandoned == nil || !t.abandoned.tick {
-		p.mu.Lock()
-		p.DeleteNote(extPeriod + t.id)
-		p.mu.Unlock()
-	}
-
-	if f := h.consume(p, t.id); t.abandoned != nil && f.timer != nil {
-		h.giveUp(p, f, t.abandoned.reason, false)
+	if t.abandoned {
+		h.addDeadLetters(p, "its handler may have crashed two or more nodes; check their logs", handoff.Timer{ID: t.id, Body: t.body})
 	}
 
 	return handoff.Ran{Exists: p.Remains()}
@@ -341,16 +197,11 @@ func (h *Host) clearTimers(p *process) {
 	var held []handoff.Timer
 
 	for id, t := range p.timers {
-		switch _, own := h.keptHere(p, id); {
-		case h.settleKept(p, t):
-		case own && p.periodOf(id) == 0:
-			h.countFailure(Dropped)
-		case t.holdsMessage():
+		if t.holdsMessage() {
 			held = append(held, handoff.Timer{ID: id, Body: t.body})
 		}
 
-		h.timers.disarm(t)
-		p.deleteTimerNotes(id)
+		h.removeTimer(p, id)
 	}
 
 	p.timers = nil
@@ -384,6 +235,7 @@ func (h *Host) addDeadLetters(p *process, reason string, timers ...handoff.Timer
 		return
 	}
 
+	p.sent = nil
 	p.SetDeadLetters(encoded)
 	h.DeadLetters.set(p, &p.indexed, encoded)
 
@@ -394,7 +246,7 @@ func (h *Host) addDeadLetters(p *process, reason string, timers ...handoff.Timer
 	}
 }
 
-// admitDeadLetter returns an error if p must not take on work that can end as a dead letter.
+// admitDeadLetter returns an error if p has no room for a dead letter of its own work.
 func (p *process) admitDeadLetter() error {
 	if n := len(p.DeadLetters()); n >= MaxDeadLetterBytes {
 		return fmt.Errorf(`%s holds %d bytes of dead letters; retry or discard them with "segue dead-letters": %w`,

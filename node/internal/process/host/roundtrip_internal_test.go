@@ -151,18 +151,6 @@ func released(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
 	return h, p
 }
 
-func rolledBack(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
-	t.Helper()
-
-	h, p := s.process(t)
-	check(t, h.load(p))
-	p.SetOutbox(nil)
-	p.Poison("panic")
-	check(t, h.images.RollBack(&p.Content, parts[0]))
-
-	return h, p
-}
-
 func transcoded(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
 	t.Helper()
 

@@ -17,13 +17,6 @@ import (
 // as an ordinary client: it queries the outbox, whose reply shows only committed messages, sends each with a
 // request ID, and then has the sender remove them. See docs/internals/processes.md#messages-between-processes.
 
-const (
-	// MaxSent limits the undelivered messages of one process.
-	MaxSent = 1024
-	// MaxSentBytes limits their total size.
-	MaxSentBytes = 1 << 20
-)
-
 // WantNothing is the wanted reply version that asks for no body.
 const WantNothing = math.MaxUint32
 
@@ -60,26 +53,13 @@ func (t *Turn) Send(address string, message any) error {
 	}
 
 	body.Value = nil // keep only the encoding, since the outbox may move to another node
-	waiting, r := t.p.Outbox(), t.ensureExtras()
-
-	if n := len(waiting) + len(r.sent); n >= MaxSent {
-		return fail(fmt.Errorf("its outbox has reached the limit of %d undelivered messages: %w", n, segue.ErrMailboxFull))
-	}
-
-	if n := bytesOf(waiting) + bytesOf(r.sent) + len(body.Bytes); n > MaxSentBytes {
-		return fail(fmt.Errorf("its outbox would hold %d bytes, at most %d are allowed: %w", n, MaxSentBytes, segue.ErrMailboxFull))
-	}
-
-	if err := t.p.admitDeadLetter(); err != nil {
+	sent := handoff.Outgoing{To: to.String(), Request: handoff.Request{Client: OnceID(to, rand.Text()), N: 1, Base: 1, Body: body}}
+	if err := t.reserve(&sent); err != nil {
 		return fail(err)
 	}
 
 	t.handler.NoteCallee(h)
-
-	r.sent = append(r.sent, handoff.Outgoing{
-		To:      to.String(),
-		Request: handoff.Request{Client: OnceID(to, rand.Text()), N: 1, Base: 1, Body: body},
-	})
+	t.extras.sent = append(t.extras.sent, sent)
 
 	return nil
 }
@@ -95,14 +75,6 @@ func OnceID(to segue.Address, id string) (c handoff.ClientID) {
 	copy(c[1:], sum[:])
 
 	return c
-}
-
-func bytesOf(list []handoff.Outgoing) (n int) {
-	for i := range list {
-		n += len(list[i].Request.Body.Bytes)
-	}
-
-	return n
 }
 
 // onlyMessages reports whether a process is kept only for its messages, or for a restore.

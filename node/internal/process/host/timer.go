@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"runtime"
@@ -19,11 +20,20 @@ type timer struct {
 	id    string
 	due   int64 // by the node's clock
 	body  handoff.Body
-	index int  // in the heap, -1 if it is not there
-	held  bool // it is due but may have crashed a node, so it fires only once the retry is recorded
-	kept  bool // it is due only for another release; see [Host.runKept]
+	index int // in the heap, -1 if it is not there
 
-	abandoned *abandonment // set if it must not run again
+	deadline int64  // by the cluster's time, in Unix nanoseconds; 0 if unknown
+	cause    cause  // of its turn
+	order    uint64 // ranks timers that are due together; 0 until it is first armed
+
+	bare      bool // it came without a [timerDetail], so its cause is known only here
+	held      bool // it is due but may have crashed a node, so it fires only once the retry is recorded
+	abandoned bool // it has crashed too many nodes, and must not run again
+}
+
+// compare orders timers as they fire.
+func (t *timer) compare(other *timer) int {
+	return cmp.Or(cmp.Compare(t.due, other.due), cmp.Compare(t.order, other.order))
 }
 
 // timers fires the timers of all processes of the node from one goroutine.
@@ -31,8 +41,9 @@ type timers struct {
 	now  clock.Clock
 	fire func(shard segue.ShardID, addr segue.Address, id string)
 
-	mu   sync.Mutex // guards the field below
+	mu   sync.Mutex // guards the fields below
 	heap timerHeap
+	last uint64 // the latest order
 	wake chan struct{}
 }
 
@@ -43,6 +54,11 @@ func newTimers(now clock.Clock, fire func(segue.ShardID, segue.Address, string))
 // arm puts a timer into the queue. Arming one that is there moves it.
 func (t *timers) arm(x *timer) {
 	t.mu.Lock()
+	if x.order == 0 {
+		t.last++
+		x.order = t.last
+	}
+
 	if x.index >= 0 && x.index < len(t.heap) && t.heap[x.index] == x {
 		heap.Fix(&t.heap, x.index)
 	} else {
@@ -118,7 +134,7 @@ func (t *timers) due() (due []*timer, wait time.Duration) {
 type timerHeap []*timer
 
 func (h *timerHeap) Len() int           { return len(*h) }
-func (h *timerHeap) Less(i, j int) bool { return (*h)[i].due < (*h)[j].due }
+func (h *timerHeap) Less(i, j int) bool { return (*h)[i].compare((*h)[j]) < 0 }
 func (h *timerHeap) Swap(i, j int) {
 	s := *h
 	s[i], s[j] = s[j], s[i]

@@ -2,31 +2,22 @@ package host
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
 // A Trial lasts while a rollback may return the processes to the former release, or a superseding release is about to take them.
-// Meanwhile the host keeps the timers and sent messages that it would give up, and expires nothing that the former release would
+// Meanwhile the host keeps retrying the timers and sent messages that it would give up, and expires nothing that the former release would
 // keep. See docs/internals/standing.md.
 type Trial struct {
 	Former  string         // the release
 	Rollout segue.Revision // that began the trial
 	// Options returns the options of the former release's kinds, or nil if they are unknown.
 	Options func() map[string]kind.Options
-	// Heads returns the versions of its messages by KIND.NAME, or nil if they are unknown.
-	Heads func() map[string]schema.Version
-
-	keptBytes atomic.Int64
-
-	mu       sync.Mutex                  // guards the fields below
-	early    map[string]uint64           // by kind; see [Trial.EarlyExpiries]
-	panicked map[handoff.ClientID]string // the errors of sent messages whose senders were asked to resend them
+	mu      sync.Mutex        // guards the field below
+	early   map[string]uint64 // by kind; see [Trial.EarlyExpiries]
 }
 
 // Trial returns nil unless this release is on trial.
@@ -35,7 +26,7 @@ func (h *Host) Trial() *Trial { return h.trial.Load() }
 // SetTrial begins a trial, or ends it if t is nil. The host then carries out what it has put off.
 func (h *Host) SetTrial(t *Trial) {
 	if t != nil {
-		t.early, t.panicked = map[string]uint64{}, map[handoff.ClientID]string{}
+		t.early = map[string]uint64{}
 	}
 
 	if h.trial.Swap(t) != nil {

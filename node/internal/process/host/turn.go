@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
+	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 )
 
@@ -27,7 +29,10 @@ type Turn struct {
 	now     time.Time     // zero until it is asked for
 	extras  *turnExtras   // allocated on first use
 
+	snapshot image.Snapshot // empty for a query
+
 	reads    bool // the message is a query
+	exists   bool // the process had a state before the turn, or its loader has found one
 	ended    bool
 	panicked bool
 	returned bool // the handler has returned
@@ -35,12 +40,18 @@ type Turn struct {
 
 // turnExtras holds the fields that most turns do not need, which keeps the allocation per turn small.
 type turnExtras struct {
-	log  *slog.Logger // names the process; nil until it is asked for
-	rand *rand.Rand
-	span Span                     // nil if its caller has no trace
-	sent []handoff.Outgoing       // messages to add to the outbox when the turn ends
-	set  map[string]*timerRequest // timers set in this turn; nil for a canceled one
-	more int                      // net change in the number of timers once the field set is applied
+	log      *slog.Logger // names the process; nil until it is asked for
+	rand     *rand.Rand
+	span     Span                     // nil if its caller has no trace
+	sent     []handoff.Outgoing       // messages to add to the outbox when the turn ends
+	set      map[string]*timerRequest // timers set in this turn; nil for a canceled one
+	more     int                      // net change in the number of timers once the turn has committed
+	requests int                      // calls of After
+
+	sending tally  // of the field sent
+	full    *stall // the latest full queue that Send has met
+	fired   firing // the timer whose turn this is
+	evicted bool
 
 	margin  clustertime.Margin // the uncertainty of Turn.now
 	scope   *callScope         // nil until it is asked for
@@ -56,21 +67,17 @@ func (t *Turn) ensureExtras() *turnExtras {
 	return t.extras
 }
 
-// peekExtras returns a copy of the extras without allocating them.
-func (t *Turn) peekExtras() turnExtras {
-	if t.extras == nil {
-		return turnExtras{}
-	}
+var noExtras turnExtras
 
-	return *t.extras
-}
+// peekExtras returns the extras for reading, without allocating them.
+func (t *Turn) peekExtras() *turnExtras { return cmp.Or(t.extras, &noExtras) }
 
 // timerRequest is a timer that is to be set when the turn has ended.
 type timerRequest struct {
 	after  time.Duration
 	period time.Duration // zero if it fires once
 	body   handoff.Body
-	retry  retryNote
+	order  int // counts the requests of the turn
 }
 
 // Address returns the address of the process.
@@ -86,7 +93,7 @@ func (t *Turn) Token() segue.Token { return t.token }
 func (t *Turn) Now() clustertime.Instant {
 	if t.now.IsZero() {
 		now := t.h.images.Time() // most turns do not ask
-		t.now = now.Time
+		t.now = now.Time.Add(t.peekExtras().fired.early(now.Time))
 
 		if now.Margin != (clustertime.Margin{}) {
 			t.ensureExtras().margin = now.Margin
@@ -138,7 +145,7 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		return fmt.Errorf("timer ID has %d bytes, want 1 to %d: %w", len(id), segue.MaxKeyLen, segue.ErrBadRequest)
 	}
 
-	if (id == idleTimer && t.p.kind.IdleTimeout > 0) || strings.HasPrefix(id, heldPrefix) {
+	if (id == idleTimer && t.p.kind.IdleTimeout > 0) || strings.HasPrefix(id, image.HeldPrefix) {
 		return fmt.Errorf("timer ID %q is reserved: %w", id, segue.ErrBadRequest)
 	}
 
@@ -152,12 +159,6 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		return err
 	}
 
-	if t.p.kind.RetryOf(h) != nil {
-		if err := t.p.admitDeadLetter(); err != nil {
-			return err
-		}
-	}
-
 	r, fresh := t.ensureExtras(), !t.armed(id)
 	if fresh && t.p.atTimerLimit(r.more) {
 		return fmt.Errorf("%s has reached the limit of %d timers: %w", t.p.Addr, MaxTimers, segue.ErrTooLarge)
@@ -167,7 +168,8 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		r.more++
 	}
 
-	t.request(id, &timerRequest{after: min(max(d, 0), never), body: body})
+	r.requests++
+	t.request(id, &timerRequest{after: min(max(d, 0), never), body: body, order: r.requests})
 
 	return nil
 }
@@ -198,7 +200,17 @@ func (t *Turn) armed(id string) bool {
 		return set != nil
 	}
 
-	return t.p.hasTimer(id)
+	return !t.peekExtras().fired.consumes(id) && t.p.hasTimer(id)
+}
+
+// fire makes this the turn of a timer. The process keeps the timer until the turn commits.
+func (t *Turn) fire(f firing) {
+	r := t.ensureExtras()
+
+	r.fired = f
+	if f.period == 0 && f.timer != nil && !f.holdsMessage() {
+		r.more--
+	}
 }
 
 // End ends the process after the turn.

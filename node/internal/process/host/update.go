@@ -23,6 +23,7 @@ type update struct {
 	followed bool             // the state tracks them itself: cheaper, but only for one recipient and no copy in progress
 	changes  *section.Changes // for all other cases
 
+	state []byte          // see [image.Envelope].State; may be nil
 	whole bool            // no delta may build on the stored and mirrored copies
 	ids   []handoff.Entry // the request IDs of a restored process, which the other nodes lack
 }
@@ -67,8 +68,9 @@ func (u *update) begin() {
 // opaque reports whether the turn runs for a source that cannot read the process.
 func (u *update) opaque() bool { return u.p.opaque && u.e.Mode == handoff.Exec }
 
-// finish adds the records to the outcome. It must precede the next turn.
-func (u *update) finish(res *handoff.Ran) {
+// finish adds the records to the outcome. It must precede the next turn. The state is its encoding, if that is known.
+func (u *update) finish(res *handoff.Ran, state []byte) {
+	u.state = state
 	if u.changes != nil {
 		defer u.changes.End()
 	}
@@ -81,7 +83,7 @@ func (u *update) finish(res *handoff.Ran) {
 		res.Reply.Body.Name = e.Request.Body.Name // other nodes take a record's request IDs only if the reply names a built-in turn
 	}
 
-	if res.Refusal != "" || res.Failed != "" || !numbered(e) {
+	if res.Refusal != "" || !numbered(e) {
 		return
 	}
 
@@ -99,7 +101,20 @@ func (u *update) finish(res *handoff.Ran) {
 	}
 }
 
-func (u *update) envelope() image.Envelope { return image.Envelope{Ver: u.e.Ver + 1, Table: u.ids} }
+// abandon completes an outcome whose records were not made, because a conversion for another node has ended the goroutine.
+func (u *update) abandon(res *handoff.Ran, err error) {
+	res.Record, res.Failed = handoff.Sealed{}, err.Error()
+	res.Standby = &handoff.Ran{Failed: res.Failed}
+	u.changes = nil
+
+	if u.e.Store && u.e.Mode == handoff.Local && image.Isolate(func() error { u.store(res); return nil }) != nil {
+		res.Unstored = res.Failed
+	}
+}
+
+func (u *update) envelope() image.Envelope {
+	return image.Envelope{Ver: u.e.Ver + 1, Table: u.ids, State: u.state}
+}
 
 // replicate encodes the outcome for another node.
 func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {

@@ -69,7 +69,7 @@ func (p *process) function(e *handoff.Effect) (id kind.FuncID, ok bool) {
 	k, name := p.kind, e.Request.Body.Name
 
 	switch {
-	case k == nil, e.Timer == handoff.SaveTimer, e.Timer == handoff.RollbackTimer, e.Timer == idleTimer:
+	case k == nil, e.Timer == handoff.SaveTimer, e.Timer == idleTimer:
 		return 0, false
 	case name == "" && e.Timer == arrivalTimer, name == ActivateMessage:
 		return k.ActivateID, true

@@ -117,12 +117,10 @@ func (l *Limiter) admitBySize(x host.Process) (done func(), err error) {
 }
 
 func (l *Limiter) writeOf(x host.Process, size memlimit.Size, limit uint64) memlimit.LargeWrite {
-	e, k := x.Effect, x.Kind()
 	steady := weightOf(size, limit) <= max(x.Weight, heavyWeight) && !size.Oversized(limit)
 
 	return memlimit.LargeWrite{
 		Size:   size,
-		Copied: e.Seal || e.Store || k.Snapshot || k.Mirrors > 0,
 		Drains: steady && l.causeOf(x, host.NeedWrite) == memlimit.Delivery,
 	}
 }
@@ -136,7 +134,7 @@ func (l *Limiter) record(x host.Process, w memlimit.LargeWrite, limit uint64) {
 	weight := weightOf(w.Size, limit)
 
 	switch {
-	case weight > x.Weight, w.Copied && memlimit.Size{Root: w.Root}.Large(limit): // it is growing, or each write needs a reservation
+	case weight > x.Weight, memlimit.Size{Root: w.Root}.Large(limit): // it is growing, or each write needs a reservation
 		x.Unweighed = 0
 	case weight >= warnWeight:
 		x.Unweighed = largeInterval

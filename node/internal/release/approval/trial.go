@@ -9,7 +9,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -43,27 +42,23 @@ func (g *Guard) followTrial(t *ownership.Table) {
 
 	trial := g.Host.Trial()
 	if trial == nil || trial.Former != former || trial.Rollout != revision {
-		trial = &host.Trial{
-			Former: former, Rollout: revision, Options: cached(g.Catalogs.OptionsOf, former), Heads: cached(g.Catalogs.HeadsOf, former),
-		}
+		trial = &host.Trial{Former: former, Rollout: revision, Options: g.optionsOf(former)}
 		g.Host.SetTrial(trial)
 	}
 
-	// These calls fill the caches while the former release has nodes.
-	trial.Options()
-	trial.Heads()
+	trial.Options() // fills the cache while the former release has nodes
 }
 
-// cached returns a lookup in a release's catalog that still answers when its nodes have left with their catalogs.
-func cached[V kind.Options | schema.Version](lookup func(release string) map[string]V, release string) func() map[string]V {
-	var cache atomic.Pointer[map[string]V]
+// optionsOf returns a lookup in a release's catalog that still answers when its nodes have left with their catalogs.
+func (g *Guard) optionsOf(release string) func() map[string]kind.Options {
+	var cache atomic.Pointer[map[string]kind.Options]
 
-	return func() map[string]V {
+	return func() map[string]kind.Options {
 		if known := cache.Load(); known != nil {
 			return *known
 		}
 
-		found := lookup(release)
+		found := g.Catalogs.OptionsOf(release)
 		if found != nil {
 			cache.Store(&found)
 		}

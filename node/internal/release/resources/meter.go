@@ -14,7 +14,6 @@ import (
 const (
 	historyStep = time.Minute
 	restFactor  = 20 // forced collections take at most one part in this many of the node's CPU capacity
-	maxExcused  = 5 * time.Millisecond
 )
 
 var program = rand.Text()
@@ -27,7 +26,6 @@ type Meter struct {
 	Processes   func() uint64
 
 	timers      atomic.Uint64
-	excused     atomic.Int64 // see [Meter.Excuse]
 	descriptors descriptorCounter
 
 	mu                        sync.Mutex // guards the fields below
@@ -45,9 +43,6 @@ type mark struct {
 // TimerFired counts the turn of a timer.
 func (m *Meter) TimerFired() { m.timers.Add(1) }
 
-// Excuse leaves a turn that a trial has slowed out of the CPU time. Beyond maxExcused, its duration has other causes.
-func (m *Meter) Excuse(took time.Duration) { m.excused.Add(int64(min(took, maxExcused))) }
-
 // Tick maintains the history behind [Reading].Recent. Call it about once a second.
 func (m *Meter) Tick() {
 	m.mu.Lock()
@@ -61,7 +56,7 @@ func (m *Meter) Tick() {
 
 func (m *Meter) work() Work {
 	timers := float64(m.timers.Load())
-	cpu := clock.CPUTime() - m.collectionCPU - time.Duration(m.excused.Load())
+	cpu := clock.CPUTime() - m.collectionCPU
 
 	return Work{CPU: cpu.Seconds(), Calls: float64(m.Turns()+m.Requests()) - timers, Timers: timers}
 }
