@@ -12,7 +12,7 @@ import (
 )
 
 // ErrPanicRecovered matches, in addition to [ErrPoisoned], when a panic failed only the request:
-// the handler was a query, or the process was restored from a snapshot or mirror.
+// the handler was a query, or its turn was undone.
 var ErrPanicRecovered = errors.New("its state is as it was") // FromCode recognizes the error by this text
 
 // ErrApplied matches, in addition to a condition such as [ErrTooLarge], when a write took effect

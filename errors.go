@@ -87,9 +87,9 @@ var (
 	// kind's WhenLost option decides whether it can restart empty.
 	ErrProcessLost = condition("process_lost", "the process's state was lost with its node")
 
-	// ErrPoisoned is returned for a process whose handler panicked with no copy to restore,
-	// and for a query that panicked, which leaves the process intact. Do not retry. A parked
-	// process also returns it, until a release that can read its state joins.
+	// ErrPoisoned is returned when a handler panicked, which leaves the process intact. Do not retry.
+	// A parked process also returns it, until a release that can read its state joins, and so does
+	// one that a panic poisoned under Segue 0.7.0 or earlier.
 	ErrPoisoned = condition("process_poisoned", "the process is poisoned by a panic")
 
 	// ErrHandler is returned when the handler returned an error. Its changes to the state are

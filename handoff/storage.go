@@ -68,9 +68,6 @@ type Loaded = protocol.Loaded
 // SaveTimer is the reserved timer name of a turn that runs no handler and stores a full record of its process.
 const SaveTimer = protocol.SaveTimer
 
-// RollbackTimer names the turn that restores a process after a panic. See [protocol.RollbackTimer].
-const RollbackTimer = protocol.RollbackTimer
-
 // MaxStoredPart is the size above which a stored entry is split over several keys.
 const MaxStoredPart = record.MaxStoredPart
 

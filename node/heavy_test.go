@@ -95,43 +95,6 @@ func testHeavyProcesses(t *testing.T) {
 	}
 }
 
-// diary cannot be encoded once it is longer than [wire.DefaultElements]: it then contains itself.
-type diary struct {
-	Days []int16
-	Self *diary
-}
-
-func diaryKind() node.Kind {
-	return node.NewKind(schema.MustDefine[diary]("diary", 1), node.On("grow", func(_ *node.Turn, d *diary, m add) (sum, error) {
-		d.Days = append(d.Days, make([]int16, m.By)...)
-		if len(d.Days) > wire.DefaultElements {
-			d.Self = d
-		}
-
-		return sum{int64(len(d.Days))}, nil
-	}))
-}
-
-// A plan names a process with a cycle, but not one that only has a long list.
-func TestPlanNamesCycles(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		kind := diaryKind()
-		c := newNodes(t, node.Config{Kinds: []node.Kind{kind}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{kind}})
-
-		for process, days := range map[string]int64{"diary/long": wire.DefaultElements + 1, "diary/full": wire.DefaultElements} {
-			mustCall[sum](t, c.Node(0), process, add{By: days})
-		}
-
-		p, err := c.Node(1).Admin().Plan(c.ctx, admin.PlanRequest{To: "1.0.1"})
-		if err != nil || len(p.Refusals) != 1 {
-			t.Fatalf("Plan() = %+v, %v, want one refusal", p, err)
-		}
-
-		says(t, errors.New(p.Refusals[0]), "diary/long cannot move", "--max-quarantined 1")
-	})
-}
-
 func checkHeavy(t *testing.T, owner *testcluster.Node, list []admin.HeavyProcess) {
 	t.Helper()
 

@@ -20,7 +20,6 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/node/internal/process/statescan"
 	"github.com/segue-cluster/segue/node/internal/release/preflight"
 )
 
@@ -195,34 +194,6 @@ func TestOversizedStateIsRehearsedAndCaptured(t *testing.T) {
 			got, err := node.BackendOf(b.Node).Capture(t.Context(), segue.Address{Kind: "cargo", Key: key})
 			if err != nil || len(got.State) < size || len(got.Kept) > 0 {
 				t.Errorf("Capture(%s) = %d bytes, unredacted %q, %v, want at least %d", key, len(got.State), got.Kept, err, size)
-			}
-		}
-	})
-}
-
-func TestStateCheckReportsCycles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newFaultyNodes(t)
-
-		n := c.join(cargoKind())
-		c.do(n, "fine", "odd")
-
-		for _, step := range []struct {
-			key, do, example string
-			count            int
-		}{{"b", "cycle", `"cargo/b"`, 1}, {"a", "odd cycle", `"cargo/a"`, 2}, {"a", "clear", `"cargo/b"`, 1}, {"b", "clear", "", 0}} {
-			c.do(n, step.key, step.do)
-			time.Sleep(2 * statescan.CheckEvery) // simulated; the background check completes a pass
-
-			_, metrics := n.Probe(t.Context(), "/metrics")
-
-			if want := fmt.Sprintln("\nsegue_unencodable_processes", step.count); !strings.Contains(metrics, want) {
-				t.Errorf("after %+v the metrics lack %q", step, want)
-			}
-
-			m := c.memberOf(n)
-			if (m.State == "unencodable") != (step.count > 0) || !strings.Contains(m.Note, step.example) {
-				t.Errorf("after %+v the member is %s: %s", step, m.State, m.Note)
 			}
 		}
 	})

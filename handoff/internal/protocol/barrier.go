@@ -60,7 +60,7 @@ func (b *Barrier) Issue(writes []Write, bound time.Duration, at Moment) {
 		case waitNone, waitLagging:
 		}
 
-		if w.Op == WriteClaim || (w.Op == WriteLoad && !w.Reload) {
+		if w.Op == WriteClaim || w.Op == WriteLoad {
 			b.claim, b.fenced = w.Seq, false
 		}
 

@@ -46,14 +46,6 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
-	if p.damage != intact {
-		// A panic has damaged the state. Sending it would overwrite the good copy from which p is to be restored.
-		p.damage = rollbackDue
-		r.Abort(r.session.ID, p.addr.String()+" waits to be restored after a handler panic", false, p.addr, out)
-
-		return
-	}
-
 	if r.precopyIDs(p, out) {
 		return
 	}

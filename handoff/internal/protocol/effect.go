@@ -93,7 +93,6 @@ type Effect struct {
 	Link    segue.SessionID // run: the session whose stream carries that record
 	Copying bool            // run: a copy of the process to a standby may be in progress
 	Standby view.Peer       // run: the record after the turn is also wanted for this node, if set
-	Recall  bool            // run: after a panic, the mirror or the source has the state from before the turn
 	Store   bool            // run: the record after a numbered turn is wanted for the store, see [Ran].Stored
 	Whole   bool            // run: that record must be self-contained
 	Barred  bool            // send, commit: it waits at the [Barrier] for all earlier writes

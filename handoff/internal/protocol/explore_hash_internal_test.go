@@ -142,10 +142,6 @@ func (e *encoder) table(t *ownership.Table) {
 
 // id is a byte of a history under the naming.
 func (e *encoder) id(b byte) byte {
-	if b == poison[0] {
-		return b
-	}
-
 	c := int(b-'a') / 8
 
 	return b + byte(8*(e.name[c]-c))
@@ -210,7 +206,6 @@ func (e *encoder) replica(x int, r *Replica) {
 		if p := r.procs[k.Process]; p != nil && p.turn == k.Turn {
 			e.num(int(k.Kind), int(k.Process.Key[0]))
 			e.sealed(k.Record)
-			e.flags(w.plan.panics > 0 && k.Mode == Exec, w.plan.panics > 0 && k.Recall)
 		}
 	}
 
@@ -245,7 +240,7 @@ func (e *encoder) process(x int, p *process) {
 		e.num(int(p.confirmed))
 	}
 
-	e.flags(p.paired, p.merged, p.unchanged, p.damage == rollbackDue, p.damage == rollbackFailed)
+	e.flags(p.paired, p.merged)
 	e.flags(p.wantCutover, p.active, p.exists, p.lost, p.listed, p.nacked, p.broken != "", p.flip != segue.Digest{})
 	e.entries(p.table.Entries())
 	e.sealed(p.newest())

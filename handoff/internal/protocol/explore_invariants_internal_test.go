@@ -16,10 +16,6 @@ func (w *world) check() {
 		}
 	}
 
-	if w.plan.panics > 0 && !w.gone {
-		w.checkPoison()
-	}
-
 	if w.plan.storage != ownership.StorageNone {
 		w.checkDurable()
 	}
@@ -44,7 +40,7 @@ func (w *world) check() {
 
 				owners++
 
-				if state := w.history(x, i, p); !w.lost[i] && p.work != workActivate && p.damage == intact && !strings.HasPrefix(state, w.acked[i]) {
+				if state := w.history(x, i, p); !w.lost[i] && p.work != workActivate && !strings.HasPrefix(state, w.acked[i]) {
 					w.fail("I2: the owner %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
 				}
 			}
@@ -103,7 +99,7 @@ func (w *world) checkCopy(i int) {
 			w.fail("I7: %s is the mirror and lacks process %d", nodeName(x), i)
 		}
 
-		if p == nil || p.mode != Mirror || p.damage != intact {
+		if p == nil || p.mode != Mirror {
 			continue
 		}
 

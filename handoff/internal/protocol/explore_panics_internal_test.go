@@ -4,18 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/view"
 )
 
-// Panics in the exploration: any turn of a request may replace its state by poison. The host rolls
-// that back within the turn if a copy is at hand, or fails to, as after a timeout. A turn may also
+// Panics in the exploration: the host may undo any turn of a request, and reports that as a refusal. A turn may also
 // hang, or end at any later step.
 
 const (
-	poison = "!"      // the state of a poisoned process
 	panics = "panics" // the outcome of a turn, for finish
 
 	unbornMark = '-'
@@ -31,10 +27,8 @@ func encodeUnborn(ver uint64) record.Sealed {
 
 func unborn(s record.Sealed) bool { return s.Bytes != nil && s.Bytes[0] == unbornMark }
 
-func (w *world) poisoned(x int, addr segue.Address) bool { return string(w.state[x][addr]) == poison }
-
 func (w *world) mayPanic(x int, e *Effect) bool {
-	return w.panics < w.plan.panics && e.Kind == EffectRun && e.Timer == "" && e.Request.N != 0 && !w.poisoned(x, e.Process)
+	return w.panics < w.plan.panics && e.Kind == EffectRun && e.Timer == "" && e.Request.N != 0
 }
 
 func (w *world) panicActions(x, i int, add adder) {
@@ -72,13 +66,11 @@ func (w *world) rescueActions(x int, r *Replica, add adder) {
 			continue
 		}
 
-		before := Effect{Process: t.Process, Ver: t.Ver, Mode: Local, Store: w.plan.store(x) != nil, Recall: t.Mirror != view.Peer{}}
-
 		var sealed record.Sealed
 
-		if state, found := w.recall(x, &before); found {
+		if state, found := w.recall(x, &t); found {
 			sealed = encode(state, t.Ver)
-		} else if t.Writes && (before.Store || before.Recall) {
+		} else if t.Writes && (w.plan.store(x) != nil || t.Mirror != view.Peer{}) {
 			continue
 		}
 
@@ -94,49 +86,18 @@ func (w *world) rescueActions(x int, r *Replica, add adder) {
 	}
 }
 
-// finishPanic ends a turn that panics, finds its process poisoned, or rolls it back. A rollback within
-// the turn changes nothing, as any refusal, so only the one that fails is drawn.
-func (w *world) finishPanic(x int, r *Replica, e *Effect, outcome string) {
-	res := Ran{Refusal: segue.ErrPoisoned.Code()}
-
-	switch {
-	case e.Timer == RollbackTimer:
-		state, found := w.recall(x, e)
-		if found {
-			w.state[x][e.Process] = state
-		}
-
-		res.Damaged = !found || (e.Store && string(state) == poison)
-	case outcome == panics:
-		_, res.Damaged = w.state[x][e.Process]
-		if res.Damaged {
-			w.state[x][e.Process] = []byte(poison)
-			w.poisonedOwner(slices.Index(worldKinds, e.Process)) // before a cutover makes a copy of the poison
-		}
-
-		if e.Mode == Exec && !e.Recall {
-			res.Failed = outcome
-		}
-	}
-
-	var out Effects
-
-	r.Ran(e.Process, e.Turn, &res, w.moment(x), &out)
-	w.do(x, r.cfg.Shard, out)
-}
-
 // recall returns the state from before a turn, if the store or the other node has that version.
-func (w *world) recall(x int, e *Effect) (state []byte, found bool) {
-	i := slices.Index(worldKinds, e.Process)
+func (w *world) recall(x int, t *StuckTurn) (state []byte, found bool) {
+	i := slices.Index(worldKinds, t.Process)
 
-	if e.Store && e.Mode == Local && len(w.stores.queued[x]) == 0 {
-		if c := w.read(w.disk(x), i); c != nil && c.Ver == e.Ver {
+	if w.plan.store(x) != nil && len(w.stores.queued[x]) == 0 {
+		if c := w.read(w.disk(x), i); c != nil && c.Ver == t.Ver {
 			return decode(c.Records[0]), true
 		}
 	}
 
 	p := w.proc(1-x, i)
-	if !e.Recall || w.dead[1-x] || p == nil || (p.mode != Mirror && p.mode != Delegated) || p.ver != e.Ver {
+	if (t.Mirror == view.Peer{}) || w.dead[1-x] || p == nil || (p.mode != Mirror && p.mode != Delegated) || p.ver != t.Ver {
 		return nil, false
 	}
 
@@ -147,53 +108,13 @@ func (w *world) recall(x int, e *Effect) (state []byte, found bool) {
 	return []byte(w.history(1-x, i, p)), true
 }
 
-// checkPoison is I13: a process stays poisoned only if no good copy is left.
-func (w *world) checkPoison() {
-	for i := range w.plan.processes {
-		if x, p := w.poisonedOwner(i); p != nil && p.damage == intact {
-			w.fail("I13: process %d stays poisoned at %s although a good copy exists", i, nodeName(x))
-		}
-	}
-}
-
-// poisonedOwner returns the owner's entry of a process, if that is poisoned and a good copy exists.
-// Without such a copy the process counts as lost from now on.
-func (w *world) poisonedOwner(i int) (x int, p *process) {
-	row := &w.top().Shards[0]
-
-	for _, q := range w.top().Quarantined {
-		if q.Process == worldKinds[i].String() {
-			row = &q.Shard
-		}
-	}
-
-	x = int(row.Owner[0]) - 1
-	p = w.proc(x, i)
-
-	if w.lost[i] || w.dead[x] || p == nil || p.work == workActivate || p.mode == Delegated || w.history(x, i, p) != poison {
-		return x, nil
-	}
-
-	mirrored := row.Mirror.Session != 0 || (row.Session.ID != 0 && p.paired)
-	copied := w.proc(1-x, i) // nil while its record is on the way
-
-	if w.plan.storage == ownership.StorageNone && (!mirrored || w.dead[1-x] || (copied != nil && w.history(1-x, i, copied) == poison)) {
-		w.lost[i] = true
-
-		return x, nil
-	}
-
-	return x, p
-}
-
-// checkMirrorOutlivesPanics is the other half of I13: only a fault ends a mirror.
+// checkMirrorOutlivesPanics is I13: only a fault ends a mirror.
 func (w *world) checkMirrorOutlivesPanics(x int, e *Effect) {
 	if w.panics == 0 || w.faults > 0 || !w.rep[x].Mirrored() {
 		return
 	}
 
-	// A process that has run no turn cannot be swapped, so its session ends if it cannot be restored.
-	if e.Kind == EffectOutOfSync || (e.Kind == EffectAbort && !strings.Contains(e.Detail, "waits to be restored")) {
+	if e.Kind == EffectOutOfSync || e.Kind == EffectAbort {
 		w.fail("I13: a panic ends the mirror of %s: %s", nodeName(x), e.Detail)
 	}
 }

@@ -43,8 +43,6 @@ func TestExploreWithoutARule(t *testing.T) {
 		p.undo = true
 		p.sessions = 2
 	}
-	panicking := func(p *plan) { p.panics = 1 }
-	bakes := func(p *plan) { p.bake = true }
 	paired := func(p *plan) { p.pair, p.sessions = true, 2 }
 
 	for _, p := range []plan{
@@ -89,9 +87,6 @@ func TestExploreWithoutARule(t *testing.T) {
 		with(with(off("a mirror is in sync when it has every process", ruleAllActive, ""), eager), paired),
 		with(mutant("the table comes with a pairing", flipWithoutTable, "A"), paired),
 		with(off("a pairing is stored with every update before it is confirmed", ruleStoreBeforeConfirm, ""), paired),
-		with(with(off("a damaged process waits for its mirror", ruleDamageWaits, ""), panicking), bakes),
-		with(with(off("a commit that overtakes the NACK of a panic keeps the mirror", rulePanicKeepsMirror, ""), panicking), bakes),
-		with(with(off("a panic in a move to the mirror keeps that", rulePanicKeepsMirror, ""), panicking), undone),
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			res := explore(&p, smallBounds)
@@ -115,8 +110,6 @@ func TestExploreDurableWithoutARule(t *testing.T) {
 		{name: "a former owner releases no result", storage: shared, off: ruleOwnerStores},
 		{name: "handoffs are aborted before their source is fenced", storage: local, kinds: "A"},
 		{name: "the store refuses a stale token", storage: shared, requests: [2]int{2, 0}},
-		{name: "a damaged process waits for the embedded store", storage: local, panics: 1, off: ruleDamageWaits},
-		{name: "a damaged process waits for the shared store", storage: shared, panics: 1, off: ruleDamageWaits},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			p.processes = 1

@@ -160,16 +160,16 @@ func (w *world) finish(x, i int, failed string) {
 		return // the process is gone, or another one of its name: the host's work is void
 	}
 
-	if e.Kind == EffectRun && (failed == panics || e.Timer == RollbackTimer || (w.poisoned(x, e.Process) && e.Timer == "")) {
-		w.finishPanic(x, r, &e, failed)
-
-		return
-	}
-
 	var out Effects
 
 	switch e.Kind {
 	case EffectRun:
+		if failed == panics {
+			r.Ran(e.Process, e.Turn, &Ran{Refusal: segue.ErrPoisoned.Code()}, w.moment(x), &out)
+
+			break
+		}
+
 		state, exists := w.state[x][e.Process]
 		res := Ran{Exists: true, Failed: failed}
 
@@ -488,7 +488,7 @@ func (w *world) checkRecovered(x int, id segue.ShardID) {
 			w.fail("process %d was lost and not reported", i)
 		}
 
-		if w.lost[i] && live && p != nil && !p.lost && w.panics == 0 { // a poisoned one counts as lost
+		if w.lost[i] && live && p != nil && !p.lost {
 			w.fail("process %d was reported as lost but is here", i)
 		}
 	}

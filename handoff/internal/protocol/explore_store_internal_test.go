@@ -360,8 +360,6 @@ func (w *world) checkDurable() {
 		case c == nil && w.unknown(i):
 		case c == nil:
 			w.fail("D1: the owner %s would not find process %d", nodeName(x), i)
-		case string(decode(c.Records[0])) == poison:
-			w.fail("I13: the store of the owner %s has a poisoned record of process %d", nodeName(x), i)
 		case !strings.HasPrefix(string(decode(c.Records[0])), w.acked[i]):
 			w.fail("D1: the owner %s would find %q, but a client saw %q", nodeName(x), decode(c.Records[0]), w.acked[i])
 		default:

@@ -50,7 +50,7 @@ func (e *encoder) writes(x int, writes []Write) {
 	for i := range writes {
 		w := &writes[i]
 		e.num(int(w.Op), int(w.Shard), len(w.Keep), len(w.Data), slices.Index(worldKinds, w.Process))
-		e.flags(w.Trim, w.Reload)
+		e.flags(w.Trim)
 		e.coverage(w.Coverage)
 		e.epoch(x, w.Shard, w.Epoch)
 		e.b = append(e.b, w.Data...)

@@ -134,12 +134,6 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 		l.Processes[i].Dormant = false // do not leave the process passive: the code below needs its entry
 	}
 
-	if placeholder.damage != intact {
-		r.reloaded(placeholder, l, at, out)
-
-		return
-	}
-
 	stated, name := l.Coverage, []string{addr.String()}
 
 	// A placeholder is marked as lost if another copy has shown that the process existed.

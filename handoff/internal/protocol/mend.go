@@ -86,7 +86,7 @@ func (r *Replica) Mend(addr segue.Address, at Moment, out *Effects) (saves bool)
 	}
 
 	switch p := r.find(addr); {
-	case p == nil, p.disk&dirty != 0, p.damage != intact, p.broken != "":
+	case p == nil, p.disk&dirty != 0, p.broken != "":
 	case p.disk&passive != 0:
 		r.fetch(p)
 	default:

@@ -211,7 +211,6 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 		*p.stored = f.Record
 		p.merged = false
 		p.broken = ""
-		p.damage = intact
 
 		if p.disk&remembers == 0 { // otherwise p stays passive until its reply table is fetched from the store
 			p.disk &^= passive

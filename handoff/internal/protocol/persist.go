@@ -26,7 +26,6 @@ const (
 	chained                          // its chain may have more than one entry
 	passive                          // its state and reply table are only in the store
 	remembers                        // it is passive, and its stored reply table may not have expired
-	rewound                          // it is dirty because the store lost confirmed writes, so a panic must not reload its chain
 )
 
 // durability returns the durability of p's kind, or Volatile if the node has no store.
@@ -325,7 +324,7 @@ func (r *Replica) markDirty(p *process) {
 }
 
 func (c *storedCopy) markClean(p *process) {
-	p.disk &^= dirty | unstorable | rewound
+	p.disk &^= dirty | unstorable
 	delete(c.unstored, p.addr)
 	delete(c.saving, p.addr)
 }

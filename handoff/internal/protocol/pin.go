@@ -40,10 +40,10 @@ func (x pin) when(set bool) pin {
 func (p *process) pinned(mask pin) bool {
 	pins := pinEnded.when(!p.exists) |
 		pinBusy.when(!p.idle() || p.work != workNone || p.running != nil) |
-		pinFault.when(p.lost || p.broken != "" || p.damage != intact) |
+		pinFault.when(p.lost || p.broken != "") |
 		pinRemote.when(p.mode != Local) |
 		pinCutover.when(p.wantCutover) |
-		pinSession.when(p.active || p.paired || p.merged || p.nacked || p.unchanged) |
+		pinSession.when(p.active || p.paired || p.merged || p.nacked) |
 		pinAccepted.when(p.accepted) |
 		pinRecord.when(p.stored != nil && (p.mode != Mirror || p.disk&passive != 0)) |
 		pinCleanup.when(p.lingering > 0) |

@@ -25,11 +25,9 @@ type process struct {
 	accepted    bool // Mirror: an operator has accepted the shard's losses, so ignore a "lost" mark in its record
 	listed      bool // Local: on the roster of the target
 	nacked      bool // Exec: rejected, and given back to the source
-	unchanged   bool // nacked: it has no write that the source lacks
 	counts      bool // Delegated: it existed when it was cut over
 	merged      bool // Delegated, Mirror: the host has merged deltas into its copy of the state
 
-	damage    damage
 	disk      diskFlags
 	lingering uint8 // number of cleanups that the host is still running after the process ended, see [Ran].Lingers
 

@@ -46,7 +46,7 @@ func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
 		r.takeOver(p, out)
 	}
 
-	if !p.nacked || p.unchanged {
+	if !p.nacked {
 		// The source, which may now be the mirror, gets every result ahead of the CLOSE frame that promote sent.
 		// It lacks only the last write of a process that this node rejected.
 		p.confirmed = p.ver
@@ -55,8 +55,7 @@ func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
 	}
 
 	p.mode = Local
-	p.nacked, p.unchanged = false, false
-	p.damage = min(p.damage, rollbackDue)
+	p.nacked = false
 	r.start(p, at, out)
 }
 

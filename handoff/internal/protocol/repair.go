@@ -50,9 +50,8 @@ func (r *Replica) repair(at Moment, out *Effects) {
 	r.probeRepair()
 
 	for _, p := range r.procs {
-		if p.disk&passive == 0 && (p.work != workLoad || p.damage != intact) {
+		if p.disk&passive == 0 && p.work != workLoad {
 			r.markDirty(p)
-			p.disk |= rewound
 		}
 	}
 

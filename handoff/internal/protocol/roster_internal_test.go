@@ -85,3 +85,11 @@ func TestRosterIsKeptCurrent(t *testing.T) {
 		})
 	}
 }
+
+func (p *pair) wantNo(kind EffectKind) {
+	p.t.Helper()
+
+	if i := slices.IndexFunc(p.sent, func(e Effect) bool { return e.Kind == kind }); i >= 0 {
+		p.t.Fatalf("unexpected effect %+v", p.sent[i])
+	}
+}

@@ -28,7 +28,5 @@ const (
 	ruleStoredBeforeCommit                    // Commit waits until the store that the target will use has every process
 	ruleOwnerStores                           // with a shared store, a former owner relays no reply whose result it cannot store
 	ruleBlockUnchanged                        // a block cuts over only members that have run no turn since it was packed
-	ruleDamageWaits                           // after a panic, a process runs no handler until it is restored from a copy
-	rulePanicKeepsMirror                      // a panic on a target does not end the mirror
 	ruleCompared                              // Commit waits until the target's versions were compared with the source's
 )

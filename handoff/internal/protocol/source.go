@@ -301,7 +301,7 @@ func (r *Replica) dropStates(out *Effects) {
 		p.broken = ""
 		p.stored = nil
 		p.flip = segue.Digest{}
-		p.table, p.damage = record.Table{}, intact
+		p.table = record.Table{}
 
 		if !p.forgotten() {
 			r.put(p)

@@ -88,8 +88,6 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 
 	if c.numbered() { // the stuck handler may still modify the state, so the host must stop using it
 		out.add(Effect{Kind: EffectDrop, Process: p.addr})
-
-		p.damage = intact
 	}
 
 	switch {

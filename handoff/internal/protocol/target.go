@@ -363,7 +363,7 @@ func (r *Replica) claim(out *Effects) {
 	}
 
 	for _, p := range r.procs {
-		if p.nacked || p.damage != intact || p.work == workActivate || r.checking(p) {
+		if p.nacked || p.work == workActivate || r.checking(p) {
 			return
 		}
 	}

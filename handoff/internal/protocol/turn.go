@@ -13,12 +13,15 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
+// enqueue adds a request to the mailbox of a process that runs here.
+func (r *Replica) enqueue(p *process, c *call, at Moment, out *Effects) {
+	c.began = at.Now
+	p.queue = append(p.queue, c)
+	r.start(p, at, out)
+}
+
 // start gives the host the next request of a process, if it is idle and may run here.
 func (r *Replica) start(p *process, at Moment, out *Effects) {
-	if p.damage != intact && r.rollBack(p, at, out) {
-		return
-	}
-
 	if p.disk&dirty != 0 && r.save(p, at, out) {
 		return
 	}
@@ -83,7 +86,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
 		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.Unlogged() && !p.paired, Standby: r.standbyFor(p, c),
-		Recall: r.recallable(p), Expires: c.deadline(), Store: store, Whole: c.whole,
+		Expires: c.deadline(), Store: store, Whole: c.whole,
 		Link: r.linkOf(p), Lost: p.lost || (!p.exists && p.ver == 0 && r.lossy()),
 	})
 }
@@ -110,7 +113,7 @@ type Ran struct {
 	Reply record.Reply
 	// Kept is the reply body for the source or the mirror to cache, if that node's release cannot read Reply.Body.
 	Kept *record.Body
-	// Refusal: the request was not run, and why. Nothing has changed.
+	// Refusal: the request was not run, or was undone, and why. Nothing has changed.
 	Refusal segue.Code
 	Detail  string
 	// Noop marks a turn that changed nothing and is left out of the statistics, such as a maintenance turn of the
@@ -125,11 +128,8 @@ type Ran struct {
 	Record record.Sealed
 	// Failed is why the resulting state cannot be sent to the other node. On a target, the
 	// process returns to the source with its state from before the turn; an owner drops its
-	// mirror. With a Refusal, it is why a turn that began on a target panicked.
+	// mirror.
 	Failed string
-	// Damaged accompanies a Refusal: a panic may have left the state half changed, and the host did not restore it.
-	// The host must then run [RollbackTimer].
-	Damaged bool
 	// Standby has Record, Kept and Failed for the standby, if the effect named one.
 	Standby *Ran
 	// Stored is the record for the store, if the effect asked for one and Record cannot be used for that. Unstored
@@ -204,13 +204,12 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 
 	var over bool
 	if res.Refusal != "" {
-		over = r.refused(p, c, res, at, out)
+		over = r.deliver(p, heldReply{call: c, refusal: res.Refusal, detail: res.Detail, ver: p.ver}, at, out)
 	} else {
 		over = r.ran(p, c, res, at, out)
 	}
 
-	// A refused write to an existing process is reported as a change too, because a panic may have poisoned it.
-	if c.numbered() && p.mode == Local && !res.Noop && (res.Refusal == "" || p.exists) {
+	if c.numbered() && p.mode == Local && !res.Noop && res.Refusal == "" {
 		r.changed(p)
 	}
 
@@ -228,10 +227,6 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 
 // resume continues with p after a turn: with its cutover if that is due, or else its next request.
 func (r *Replica) resume(p *process, at Moment, out *Effects) {
-	if p.damage != intact {
-		r.rollBack(p, at, out)
-	}
-
 	if p.wantCutover && p.turn == 0 {
 		p.wantCutover = false
 
@@ -251,7 +246,6 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 		r.setExists(p, res.Exists)
 		p.ver++
 		r.position = r.position.Next(r.view.Epoch)
-		p.damage = intact // after a panic, only an operator's write can succeed, and it replaces the state
 	}
 
 	if (p.lost || p.broken != "") && c.req.Body.Repairs() {

@@ -121,9 +121,6 @@ type Write struct {
 	Trim bool
 	// Delta is set on an update that has only the changed entries of the state's containers.
 	Delta bool
-	// Reload is set on the [WriteLoad] of a process that this node owns and has written, to restore it after a
-	// panic. The store is neither cleared nor checked for a rewind, and From is not set. Ver is the version before the panic.
-	Reload bool
 	// Discards is set on a [WriteDelete] that only gives up this node's copy of a quarantined process, which has not ended.
 	Discards bool
 	// Proof permits a [WriteDelete] with Discards, a [WriteClear] or a [WriteLoad] to delete the stored copy. Without it,

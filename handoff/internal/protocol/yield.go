@@ -26,7 +26,7 @@ func (c *call) awaited() bool { return len(c.waiters) > 0 && c.req.Want != wantN
 // queue until [Replica.Proceed], so the process can move or be saved meanwhile. Yield reports whether a caller waits for the
 // process. If none does, the first that arrives causes another [EffectRun].
 //
-// A turn that did not come from the queue, such as [SaveTimer] or [RollbackTimer], must not yield.
+// A turn that did not come from the queue, such as [SaveTimer], must not yield.
 func (r *Replica) Yield(addr segue.Address, turn uint64, at Moment, out *Effects) (awaited bool) {
 	p := r.end(addr, turn, workTurn)
 	if p == nil {

@@ -50,7 +50,6 @@ const (
 	NotMember     Code = "not_member"     // gossip reaches it, the table does not know it
 	NoLog         Code = "no_log"         // a member that raft does not know
 	ThirdRelease  Code = "third_release"  // runs a third release, where a rollout needs only two
-	Unencodable   Code = "unencodable"    // hosts state that cannot be moved or stored
 )
 
 // flag sets the Flags of every member in list.
@@ -84,8 +83,6 @@ func flag(v *View, list []Member) {
 			add(ThirdRelease, "it runs %s alongside %s; stop it, or finish one rollout before starting the next", m.Release,
 				strings.Join(others(list, third), " and "))
 		}
-
-		m.flagUnencodable(v.Table.Profiles[m.Node])
 	}
 }
 

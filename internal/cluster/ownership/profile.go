@@ -51,11 +51,6 @@ type Profile struct {
 	// show yet, and so could take the shard over if the owner died.
 	ReplacesMirrors bool `msgpack:"rm,omitempty"`
 	MayAdopt        bool `msgpack:"ad,omitempty"`
-
-	// Unencodable counts the node's processes whose state cannot be encoded, and
-	// UnencodableExample is the address of one of them.
-	Unencodable        int    `msgpack:"ue,omitempty"`
-	UnencodableExample string `msgpack:"ux,omitempty"`
 }
 
 // Heirs is a choice of the nodes to which a draining node hands its state. The numbers are part of the wire format.

@@ -21,9 +21,6 @@ func (s *Subsystem) Profile() ownership.Profile {
 	stored.Describe(&p)
 	s.Plane.Witness.Describe(&p)
 
-	u := s.below.Process.Checker.Summary()
-	p.Unencodable, p.UnencodableExample = u.Count, u.Example
-
 	p.Zone = s.cfg.Zone
 	p.Machine = s.cfg.Machine
 	p.Heirs = s.Drainer.Heirs()
@@ -56,7 +53,6 @@ func (s *Subsystem) addGauges() {
 		Name:      c.Name,
 		Cluster:   c.Cluster,
 		Host:      p.Host,
-		Checker:   p.Checker,
 		Unpark:    p.Unpark,
 		Memory:    c.Memory,
 		Lifecycle: c.Lifecycle,

@@ -15,7 +15,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
 	"github.com/segue-cluster/segue/node/internal/process/repack"
-	"github.com/segue-cluster/segue/node/internal/process/statescan"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
 	"github.com/segue-cluster/segue/node/internal/process/unpark"
 )
@@ -37,7 +36,6 @@ type Subsystem struct {
 	Operator *operator.Service
 	Limiter  *repack.Limiter
 	Packer   *repack.Packer
-	Checker  *statescan.Checker
 	Unpark   *unpark.Service
 }
 
@@ -58,7 +56,6 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 		},
 		Limiter: repack.NewLimiter(c.Memory, c.Kinds.Kinds, h, c.Log),
 		Packer:  &repack.Packer{Host: h, Memory: c.Memory, Eager: cfg.PackIdle, Started: c.Lifecycle.Started},
-		Checker: &statescan.Checker{Host: h, Log: c.Log, Started: c.Lifecycle.Started},
 		Unpark: &unpark.Service{
 			Cluster:   c.Cluster,
 			Parked:    c.Parked,
@@ -83,7 +80,6 @@ func New(cfg Config, c *core.Subsystem) *Subsystem {
 
 	peer.OpChunk.Handle(c.Mux, h.ServeChunk)
 
-	c.AddTask("state check", s.Checker.Run)
 	c.AddTask("idle packing", s.Packer.Run)
 	c.AddTask("unpark", s.Unpark.Run)
 	c.AddLoop(h.RunTimers)

@@ -16,7 +16,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
 	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/process/host"
-	"github.com/segue-cluster/segue/node/internal/process/statescan"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
 	"github.com/segue-cluster/segue/node/internal/process/unpark"
 )
@@ -27,7 +26,6 @@ type Collector struct {
 	Cluster   *cluster.Cluster
 	Host      *host.Host
 	Stats     *turnstats.Stats
-	Checker   *statescan.Checker
 	Unpark    *unpark.Service
 	Memory    *memlimit.Governor
 	Lifecycle *lifecycle.State
@@ -54,7 +52,6 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	gauge("segue_build_info", "Always 1; the labels identify the build.", 1, "version", segue.Version, "goversion", runtime.Version())
 	gauge("segue_node_info", "Always 1; the labels identify the node.", 1,
 		"node", c.Name.String(), "app", c.Name.App, "release", c.Name.Release)
-	gauge("segue_unencodable_processes", "Processes on this node whose state cannot be encoded.", float64(c.Checker.Summary().Count))
 	counter("segue_memory_refusals_total", "Turns, processes, followers and replies refused for lack of memory.",
 		float64(c.Memory.Refusals()))
 	counter("segue_idle_packings_total", "Times that the state of an idle process was encoded to save memory.", float64(c.Packed()))

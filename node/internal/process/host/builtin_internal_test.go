@@ -55,7 +55,6 @@ func TestEveryBuiltinInEveryCondition(t *testing.T) {
 		inspectMessage:          {nil, "ok ok ok ok ok ok"},
 		arrivalTimer:            {nil, nothingToDo},
 		idleTimer:               {nil, nothingToDo},
-		handoff.RollbackTimer:   {nil, "noop noop noop noop noop noop"},
 		handoff.SaveTimer:       {nil, "ok ok ok ok ok ok"},
 	}
 

@@ -1,8 +1,6 @@
 package host
 
 import (
-	"sync/atomic"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/shard/byaddress"
@@ -102,6 +100,3 @@ func (h *Host) Entries(shard segue.ShardID) []*Entry {
 
 // Idle reports whether no worker is busy with a shard. An idle shard stays idle while the caller holds its lock.
 func (h *Host) Idle(shard segue.ShardID) bool { return h.working[shard].Load() == 0 }
-
-// Written returns a flag that each writing turn in the shard sets. Package statescan clears it when it scans.
-func (h *Host) Written(shard segue.ShardID) *atomic.Bool { return &h.written[shard] }

@@ -55,7 +55,6 @@ type Host struct {
 	// of the shard, so a holder of that lock that reads 0 may read every state.
 	working []atomic.Int32
 
-	written  []atomic.Bool  // by shard: a state may have changed since package statescan last scanned it
 	orphaned []atomic.Int64 // by shard: when a process last came from a dead node, 0 for never
 
 	tick atomic.Uint32 // a coarse clock; see [Host.Tick]
@@ -160,7 +159,6 @@ func (h *Host) Attach(d *handoff.Driver, shards uint32) {
 // size allocates the per-shard tables.
 func (h *Host) size(shards uint32) {
 	h.residents = make([]residentSet, shards)
-	h.written = make([]atomic.Bool, shards)
 	h.procs, h.mirrored = make([]byaddress.Map[*process], shards), make([]int, shards)
 	h.working, h.orphaned = make([]atomic.Int32, shards), make([]atomic.Int64, shards)
 
@@ -210,10 +208,6 @@ func (h *Host) doOne(e *handoff.Effect, v *view.View) {
 
 // turnTask returns the task of a turn. It records the turn, so that the process is scanned again and is not passivated as idle.
 func (h *Host) turnTask(p *process, e *handoff.Effect, v *view.View) *task {
-	if w := &h.written[e.Shard]; !w.Load() && numbered(e) {
-		w.Store(true)
-	}
-
 	p.uncheck()
 	h.touch(p, e)
 	h.observers.starting(p)

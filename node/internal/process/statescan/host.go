@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -17,16 +16,12 @@ type Host interface {
 	Shards() int
 	Entries(shard segue.ShardID) []*host.Entry
 	Idle(shard segue.ShardID) bool
-	Written(shard segue.ShardID) *atomic.Bool
 	Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, form host.Form, look func(*host.Entry)) error
 }
 
-// This package's flags in [host.Entry].Checked, which cache the results of scans. They are set only while the
-// process is idle, and any work on the process clears them.
-const (
-	encodable uint8 = 1 << iota
-	small
-)
+// small is this package's flag in [host.Entry].Checked. It is set only while the process is idle, and any work on the process
+// clears it.
+const small uint8 = 1
 
 // busyConcurrency is how many busy processes are awaited at a time.
 const busyConcurrency = 32

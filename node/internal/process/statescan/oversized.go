@@ -2,7 +2,6 @@ package statescan
 
 import (
 	"context"
-	"reflect"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -51,11 +50,11 @@ func Oversized(ctx context.Context, h Host, left *atomic.Int64) ([]Estimate, err
 	eachBusy(found.busy, func(p *host.Entry) {
 		defer left.Add(-1)
 
-		var size stateSize
+		var size int
 
 		// An unreadable state has the size of its record.
 		err := h.Inspect(ctx, p.Shard(), p.Addr, host.Loaded, func(p *host.Entry) { size = estimateSize(p) })
-		if err == nil && size.suspicious() {
+		if err == nil && size > nearlyOversized {
 			mu.Lock()
 			defer mu.Unlock()
 
@@ -104,57 +103,32 @@ func (w *sizeScan) add(p *host.Entry, r *handoff.Replica, rest bool) {
 		return
 	}
 
-	switch found := estimateIdle(p); {
-	case !found.suspicious() || !r.Runs(p.Addr):
+	switch size := estimateSize(p); {
+	case size <= nearlyOversized:
+		p.Checked |= small
+	case !r.Runs(p.Addr):
 	case p.State == nil: // the state must be decoded first
 		w.busy = append(w.busy, p)
 	default:
-		w.list = append(w.list, Estimate{found, p.Addr})
+		w.list = append(w.list, Estimate{size, p.Addr})
 	}
 }
 
-// estimateIdle estimates a process under the lock of its shard, and marks it if it is small.
-func estimateIdle(p *host.Entry) stateSize {
-	size := estimateSize(p)
-	if !size.suspicious() {
-		p.Checked |= small
-	}
-
-	return size
-}
-
-// A stateSize is a quick estimate of a process's record.
-type stateSize struct {
-	Bytes  int  // estimated size; excludes containers if the state is decoded
-	Long   bool // the state's type allows a cycle, and a long collection may hide one from the samples
-	Cyclic bool // a cycle was found within the first sizeSamples values of the state
-}
-
-// suspicious reports whether the process needs an exact measurement.
-func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Long || w.Cyclic }
-
-func estimateSize(p *host.Entry) (w stateSize) {
+// estimateSize estimates the record of a process. The size of a decoded state excludes its containers.
+func estimateSize(p *host.Entry) int {
 	if p.State != nil {
-		w.Bytes = wire.Weigh(p.State, sizeSamples)
-
-		if wire.Recursive(reflect.TypeOf(p.State)) {
-			w.Long = w.Bytes > wire.DefaultElements // each element takes at least a byte
-			w.Cyclic = wire.ClassOf(p.CheckState(sizeSamples)) == wire.Depth
-		}
-
-		return w
+		return wire.Weigh(p.State, sizeSamples)
 	}
 
 	if bytes, ok := p.Unopened(); ok {
-		return stateSize{Bytes: bytes}
+		return bytes
 	}
 
-	return stateSize{Bytes: p.EncodedSize()}
+	return p.EncodedSize()
 }
 
 // An Estimate is the size of a process that may be too large to move.
 type Estimate struct {
-	stateSize
-
-	Addr segue.Address
+	Bytes int
+	Addr  segue.Address
 }

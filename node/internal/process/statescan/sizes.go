@@ -90,5 +90,5 @@ func weigh(p *host.Entry) int {
 		return wire.WeighAll(p.State, weighSamples)
 	}
 
-	return estimateSize(p).Bytes
+	return estimateSize(p)
 }

@@ -104,12 +104,12 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 		return nil, err
 	}
 
-	list := make([]suspect, len(found))
+	list := make([]oversized, len(found))
 	for i, e := range found {
-		list[i] = suspect{oversized{Process: e.Addr.String(), Bytes: uint64(e.Bytes)}, e.Cyclic}
+		list[i] = oversized{Process: e.Addr.String(), Bytes: uint64(e.Bytes)}
 	}
 
-	slices.SortFunc(list, func(a, b suspect) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	slices.SortFunc(list, func(a, b oversized) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	list = list[:min(len(list), maxFailures)]
 
 	type measured struct {
@@ -123,11 +123,11 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 	a := &MeasureResponse{}
 
 	for i := range list {
-		p := &list[i].oversized
+		p := &list[i]
 		kind, _, _ := strings.Cut(p.Process, "/")
 		guess := float64(p.Bytes)
 
-		if like, ok := tried[kind]; ok && !list[i].cyclic {
+		if like, ok := tried[kind]; ok {
 			share := guess / like.guess
 			p.Bytes, p.Pause = uint64(share*float64(like.Bytes)), int64(share*float64(like.Pause))
 		} else if err := pf.measure(ctx, q.To, p); err != nil {
@@ -142,13 +142,6 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 	}
 
 	return a, nil
-}
-
-// A suspect is a process that may be oversized, or have a cycle.
-type suspect struct {
-	oversized
-
-	cyclic bool // so it must be rehearsed itself: it may fail to move although a larger one of its kind can
 }
 
 // measure rehearses one process with a node, and sets its size and a conservative prediction of its pause.
@@ -167,12 +160,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 	if pf.Images.Peer(x.to).Restarts(addr.Kind) || p.Bytes > maxRehearsedBytes {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
-		c, err := statescan.Check(ctx, pf.Host, segue.ShardOf(addr, pf.Cluster.Shards()), addr)
-		if err == nil && c.Unencodable != nil {
-			p.Stays = c.Unencodable.Error()
-		}
-
-		return err
+		return nil
 	}
 
 	c, ok, err := x.prepare(ctx, addr)

@@ -78,7 +78,7 @@ func (w *Writer) prepare(group []job) (size int) {
 			handoff.StampEntry(j.Data, clusterTime.Add(time.Duration(j.At-now)))
 		}
 
-		if j.Op == handoff.WriteLoad && !j.Reload && w.shared() {
+		if j.Op == handoff.WriteLoad && w.shared() {
 			w.prepareLoad(j)
 		}
 

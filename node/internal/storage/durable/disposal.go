@@ -28,7 +28,7 @@ var errUnretained = errors.New("some of its processes could not be saved")
 // clears reports whether a job deletes the stored copy of a shard or of a quarantined process.
 func (w *Writer) clears(j *job) bool {
 	if j.Op == handoff.WriteLoad {
-		return !j.Reload && (j.outdated != segue.Token{} || !w.current(&j.Write))
+		return j.outdated != segue.Token{} || !w.current(&j.Write)
 	}
 
 	return j.Op == handoff.WriteClear || j.Discards

@@ -18,7 +18,7 @@ import (
 
 const (
 	concurrentReads = 4
-	fetchTimeout    = 5 * time.Second // how long a turn that panicked waits for its stored state
+	fetchTimeout    = 5 * time.Second // how long the process of a hung turn waits for its stored state
 )
 
 // load reads what a [handoff.WriteLoad] asks for, until it succeeds or the shard has left.
@@ -38,13 +38,13 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 		}
 
 		loaded, err := w.readRepaired(ctx, write)
-		if err == nil && !write.Reload {
+		if err == nil {
 			w.resumeIdleTimes(ctx, write, loaded)
 			err = w.readRebuilding(ctx, func() error { return w.checkLoaded(ctx, write, loaded) })
 		}
 
 		if err == nil {
-			w.restamp(ctx, write, loaded)
+			w.restamp(ctx, loaded)
 			w.markResumed(ctx, write, loaded)
 			w.charge(loaded)
 			d.Loaded(write, loaded)
@@ -118,13 +118,13 @@ func (w *Writer) charge(l *handoff.Loaded) {
 // restamp starts a new generation of each process that may lack acknowledged writes, because the query result from which a
 // follower started may include those writes. A process that is still in memory ignores its loaded record, and so is
 // unaffected.
-func (w *Writer) restamp(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
+func (w *Writer) restamp(ctx context.Context, l *handoff.Loaded) {
 	all := l.Rewound || l.Marker == handoff.MarkerIncomplete
 
 	for i := range l.Processes {
 		s := &l.Processes[i]
 
-		stale := all || s.Gap || s.Record.Ver < load.Ver || (l.Unsynced && w.Policy.Of(s.Process.Kind) == handoff.Async)
+		stale := all || s.Gap || (l.Unsynced && w.Policy.Of(s.Process.Kind) == handoff.Async)
 		if !stale {
 			continue
 		}

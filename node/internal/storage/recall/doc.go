@@ -1,3 +1,3 @@
 // Package recall fetches the last acknowledged state of a process from its mirror, after its handler
-// has panicked or become stuck.
+// has become stuck.
 package recall

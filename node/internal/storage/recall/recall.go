@@ -16,9 +16,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
-// A handler that panics may leave its state half changed, and no caller may see that. If a snapshot or a mirror
-// has the state from before the turn, the process continues from there.
-
 // Service fetches records from mirrors, and serves those that this node mirrors.
 type Service struct {
 	Cluster   *cluster.Cluster
@@ -106,7 +103,9 @@ func (rs *Service) copyFor(addr segue.Address) (a *Response, ver uint64, err err
 		a = &Response{}
 
 		reader := r.View().Owner
-		if reader.Node == rs.Cluster.ID() { // this node is the source of a handoff, and the target runs the process
+
+		// Kept for 0.7.0: as the target of a handoff, that release asks the source for the state from before a panic.
+		if reader.Node == rs.Cluster.ID() {
 			reader = r.View().Session.To
 		}
 
