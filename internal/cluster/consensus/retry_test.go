@@ -98,8 +98,17 @@ func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 			}
 		}
 
-		leader.Resign(leader.Term())
-		time.Sleep(5 * time.Second) // simulated: the leader's lease and an election
+		// If the others split their votes until it campaigns again, the node may win a later term. It then resigns once more, as
+		// in a cluster.
+		for terms := 0; leader.IsLeader() && terms < 5; terms++ {
+			term := leader.Term()
+			leader.Resign(term)
+			time.Sleep(30 * time.Second) // simulated: the leader's lease and several elections
+
+			if leader.IsLeader() && leader.Term() == term {
+				t.Fatalf("the node still leads in term %d", term)
+			}
+		}
 
 		if next := leaderOf(t, peers...); next == leader {
 			t.Error("the node still leads")
