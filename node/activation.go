@@ -20,7 +20,7 @@ const (
 	ReasonEnded = Reason(kind.Ended)
 	// ReasonExpired means that the timeout of [ExpireIdle] passed.
 	ReasonExpired = Reason(kind.Expired)
-	// ReasonReset means that a panic or an operator discarded or replaced the state.
+	// ReasonReset means that a failed turn or an operator discarded or replaced the state.
 	ReasonReset = Reason(kind.Reset)
 	// ReasonStopped means that the node stopped while it had the process.
 	ReasonStopped = Reason(kind.Stopped)

@@ -69,11 +69,13 @@ func TestPanicsEndNoNode(t *testing.T) {
 		_, err := n.Admin().ResetProcess(ctx, "vase/broken")
 		says(t, err, "vase/broken: Init panicked: shards everywhere")
 
+		wantAdd(t, n, "vase/1", 1, 1)
+
 		_, err = node.Ask[sum](ctx, n.Node, "vase/1", "drop", nil)
 		fails(t, err, segue.ErrHandler)
 
 		if got, err := node.Ask[sum](ctx, n.Node, "vase/1", "count", nil); err != nil || got.N != 1 {
-			t.Errorf("vase/1 = %v, %v, want that the change stands", got, err)
+			t.Errorf("vase/1 = %v, %v, want that the change is undone", got, err)
 		}
 
 		c.goesOn()
@@ -115,7 +117,7 @@ func TestGoexitIsAPanic(t *testing.T) {
 			fails(t, err, segue.ErrPoisoned, `the handler of "leave" called runtime.Goexit`)
 		}
 
-		refusedAt(ctx, t, n, "vase/1/count", http.StatusInternalServerError, segue.ErrPoisoned, `called runtime.Goexit; its state was kept, and may be half changed`)
+		wantAdd(t, n, "vase/1", 1, 5)
 		refusedAt(ctx, t, n, "vase/2/count", http.StatusNotFound, segue.ErrNotFound, "vase/2 does not exist")
 		c.goesOn()
 	})

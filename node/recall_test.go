@@ -35,7 +35,7 @@ func shakyKind(panics *atomic.Int64, options ...node.KindOption) node.Kind {
 		return sum{c.N}
 	}
 
-	return node.NewKind(schema.MustDefine[counter]("counter", 1), append(options,
+	return node.NewKind(schema.MustDefine[counter]("counter", 1), append(options, retryEvery(time.Second, 1),
 		node.On("add", func(_ *node.Turn, c *counter, m add) (sum, error) { return change(c, m.By), nil }),
 		node.On("soon", func(t *node.Turn, _ *counter, m later) (struct{}, error) {
 			return struct{}{}, t.After("soon", time.Millisecond, add(m))
@@ -66,8 +66,7 @@ func takenBack(t *testing.T, err error) {
 	}
 }
 
-// A process with or without a mirror survives a handler that panics, and a timer
-// that does so fires once.
+// A process with or without a mirror survives a handler that panics.
 func TestPanicIsTakenBack(t *testing.T) {
 	t.Parallel()
 
@@ -83,7 +82,7 @@ func TestPanicIsTakenBack(t *testing.T) {
 				kinds := []node.Kind{shakyKind(&panics, options...)}
 				configs := []node.Config{{Kinds: kinds, Shards: 4}, {Kinds: kinds}}
 
-				if name == "snapshots" {
+				if name == "alone" {
 					configs = configs[:1]
 				}
 
@@ -121,7 +120,7 @@ func survives(t *testing.T, c *nodes, panics *atomic.Int64, mirrored bool) {
 	unhurt(t, n, "counter/1", 8)
 
 	if n := panics.Load(); n != 3 {
-		t.Errorf("%d panics, want 3: a timer fires once", n)
+		t.Errorf("%d panics, want 3: the timer has one attempt", n)
 	}
 
 	// A turn that was rolled back leaves no cached reply, so a retry runs again.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,7 +20,7 @@ import (
 
 type (
 	mailLog struct {
-		Attempts int
+		Attempts int // in a reply: the runs on the answering server, including those that were undone
 		Sent     []string
 	}
 	mail      struct{ Text string }
@@ -35,14 +36,28 @@ type (
 )
 
 // A mailServer is a dependency that is down until it is repaired. The text "local" does not need it.
-type mailServer struct{ up, panics atomic.Bool }
+type mailServer struct {
+	up, panics atomic.Bool
+	attempts   sync.Map // key -> *atomic.Int64
+}
 
-func (s *mailServer) send(_ *node.Turn, log *mailLog, m mail) (struct{}, error) {
+func (s *mailServer) attemptsOf(t *node.Turn) *atomic.Int64 {
+	n, _ := s.attempts.LoadOrStore(t.Key(), new(atomic.Int64))
+
+	return n.(*atomic.Int64)
+}
+
+func (s *mailServer) report(t *node.Turn, log *mailLog, _ readMailLog) (mailLog, error) {
+	return mailLog{int(s.attemptsOf(t).Load()), log.Sent}, nil
+}
+
+func (s *mailServer) send(t *node.Turn, log *mailLog, m mail) (struct{}, error) {
+	s.attemptsOf(t).Add(1)
+
 	if s.panics.Load() {
 		panic("out of stamps") // the fault under test
 	}
 
-	log.Attempts++
 	if !s.up.Load() && m.Text != "local" {
 		return struct{}{}, errors.New("the mail server is down")
 	}
@@ -77,7 +92,7 @@ func orderMail(t *node.Turn, _ *mailLog, m mailOrder) (_ struct{}, err error) {
 
 func (s *mailServer) kinds(options ...node.KindOption) []node.Kind {
 	return []node.Kind{node.NewKind(schema.MustDefine[mailLog]("mailer", 1), append(options, node.On("mail", s.send), node.On("order", orderMail),
-		node.Query("log", func(_ *node.Turn, log *mailLog, _ readMailLog) (mailLog, error) { return *log, nil }))...)}
+		node.Query("log", s.report))...)}
 }
 
 func retryEvery(delay time.Duration, attempts int) node.KindOption {
@@ -244,15 +259,15 @@ func withMailer(t *testing.T, test func(*testing.T, *nodes, *mailServer), option
 	})
 }
 
-func TestFailuresWithoutAPolicyAreCounted(t *testing.T) {
+func TestFailuresAreRetriedByDefault(t *testing.T) {
 	t.Parallel()
 	withMailer(t, func(t *testing.T, c *nodes, _ *mailServer) {
 		t.Helper()
 		mustCall[struct{}](t, c.Node(0), "mailer/a", mailOrder{Timer: "x", Send: []string{"y"}})
-		c.Advance(10 * time.Second)
-		wantMailLog(t, c.Node(0), "mailer/a", 2)
-		wantDeadMail(t, c.Node(0), 0, "")
-		wantMetrics(t, c.Node(0), `segue_background_failures_total{outcome="dropped"} 2`)
+		c.Advance(9 * time.Minute)
+		wantMailLog(t, c.Node(0), "mailer/a", 20)
+		wantDeadMail(t, c.Node(0), 2, "attempt 10 failed")
+		wantMetrics(t, c.Node(0), `segue_background_failures_total{outcome="retried"} 18`)
 	})
 }
 
@@ -270,9 +285,10 @@ func TestRetriesBackOffAndAreOvertaken(t *testing.T) {
 		server.up.Store(true)
 		c.Advance(30 * time.Second)
 		wantMailLog(t, c.Node(0), "mailer/a", 6, "local", "first")
-		wantMailLog(t, c.Node(0), "mailer/called", 1)
+		_, err = node.Call[mailLog](t.Context(), c.Node(0).Node, "mailer/called", readMailLog{})
+		fails(t, err, segue.ErrNotFound)
 		wantMetrics(t, c.Node(0), `segue_background_failures_total{outcome="retried"} 4`)
-	}, node.DefaultRetry(node.RetryPolicy{}))
+	})
 }
 
 func TestRetriesOfCanceledTimersAndEndedProcesses(t *testing.T) {
@@ -303,8 +319,9 @@ func TestPendingRetryDefersIdleExpiry(t *testing.T) {
 	withMailer(t, func(t *testing.T, c *nodes, _ *mailServer) {
 		t.Helper()
 		mustCall[struct{}](t, c.Node(0), "mailer/a", mailOrder{Send: []string{"x"}})
+		mustCall[struct{}](t, c.Node(0), "mailer/b", mailOrder{Timer: "x"})
 		c.Advance(15 * time.Second)
-		wantDeadMail(t, c.Node(0), 1, "attempt 3 failed")
+		wantDeadMail(t, c.Node(0), 2, "attempt 3 failed")
 
 		_, err := node.Call[mailLog](t.Context(), c.Node(0).Node, "mailer/a", readMailLog{})
 		fails(t, err, segue.ErrNotFound)
@@ -332,6 +349,17 @@ func TestRetriedTickKeepsItsSchedule(t *testing.T) {
 	}, retryEvery(4*time.Second, 3))
 }
 
+func TestNextTickReplacesARetry(t *testing.T) {
+	t.Parallel()
+	withMailer(t, func(t *testing.T, c *nodes, _ *mailServer) {
+		t.Helper()
+		mustCall[struct{}](t, c.Node(0), "mailer/a", mailOrder{Timer: "x", Period: 6 * time.Second})
+		c.Advance(59 * time.Second)
+		wantMailLog(t, c.Node(0), "mailer/a", 18) // nine ticks, each with one retry
+		wantDeadMail(t, c.Node(0), 0, "")
+	}, retryEvery(4*time.Second, 3))
+}
+
 func TestPanicInARetryLeavesADeadLetter(t *testing.T) {
 	t.Parallel()
 	withMailer(t, func(t *testing.T, c *nodes, server *mailServer) {
@@ -355,24 +383,16 @@ func TestRetriesBeyondTheLimitStayWithTheirSender(t *testing.T) {
 		}
 
 		c.Advance(time.Second)
-		wantMailLog(t, n, "mailer/a", 2)
+		mustCall[struct{}](t, n, "mailer/other", mailOrder{To: "mailer/a", Send: []string{"local"}})
+		c.Advance(time.Second)
+		wantMetrics(t, n, `segue_background_failures_total{outcome="retried"} 2`)
 		server.up.Store(true)
 		c.Advance(15 * time.Second)
-		wantMailLog(t, n, "mailer/a", 5, "xxxxx", "xxxxx", "xxxxx")
-	}, retryEvery(5*time.Second, 3))
-}
 
-func TestReleaseWithoutThePolicyKeepsADeadLetter(t *testing.T) {
-	t.Parallel()
-	withMailer(t, func(t *testing.T, c *nodes, server *mailServer) {
-		t.Helper()
-		c.Start(node.Config{Release: "1.0.1", Kinds: server.kinds()})
-		mustCall[struct{}](t, c.Node(0), "mailer/a", mailOrder{Timer: "x", Send: []string{"y"}})
-		c.Advance(time.Second)
-		c.rollOut(c.Node(0), "1.0.1")
-		c.Advance(30 * time.Second)
-		wantDeadMail(t, c.Node(1), 2, "attempt 2 failed")
-	}, retryEvery(30*time.Second, 5))
+		if got := mustCall[mailLog](t, n, "mailer/a", readMailLog{}).Sent; strings.Join(got, ",") != "local,xxxxx,xxxxx,xxxxx" {
+			t.Errorf("sent %q, want the message that works, and then the three others", got)
+		}
+	}, retryEvery(5*time.Second, 3))
 }
 
 func TestHandlerPolicyOverridesThatOfItsKind(t *testing.T) {

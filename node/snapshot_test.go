@@ -1,14 +1,10 @@
 package node_test
 
 import (
-	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
-	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -84,43 +80,5 @@ func TestPanicAfterAMove(t *testing.T) {
 		}
 
 		unhurt(t, c.Node(0), "counter/1", 5)
-	})
-}
-
-// Where there is no snapshot, a process is poisoned as without the option: one that the turn
-// would have made is not made, and one that cannot be encoded is lost, with the reason.
-func TestPanicWithoutSnapshot(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		type note struct{ Self *note }
-
-		kind := node.NewKind(schema.MustDefine[note]("note", 1),
-			node.On("write", func(_ *node.Turn, s *note, m text) (struct{}, error) {
-				s.Self = s
-				if m.Text == "panic" {
-					panic(m.Text)
-				}
-
-				return struct{}{}, nil
-			}))
-		n := newNodes(t, node.Config{Kinds: []node.Kind{kind}}).Node(0)
-		write := func(s string) error {
-			_, err := node.Call[struct{}](t.Context(), n.Node, "note/1", text{Text: s})
-
-			return err
-		}
-
-		for _, step := range []struct {
-			text string
-			want error
-		}{{"panic", segue.ErrPoisoned}, {"a", nil}, {"b", nil}, {"panic", segue.ErrPoisoned}, {"c", segue.ErrPoisoned}} {
-			if err := write(step.text); !errors.Is(err, step.want) || (err != nil && strings.Contains(err.Error(), "as it was")) {
-				t.Errorf("write(%q) = %v, want %v", step.text, err, step.want)
-			}
-		}
-
-		if !n.Log.Has("process is poisoned after a handler panic", "process=note/1", "contains itself") {
-			t.Error("the log does not say why there was no snapshot")
-		}
 	})
 }

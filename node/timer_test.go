@@ -1,8 +1,11 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -108,6 +111,71 @@ func TestTimerForEver(t *testing.T) {
 
 		if got.Fired["forever"] != 0 {
 			t.Error("the timer that waits for ever has fired before the one that was due")
+		}
+	})
+}
+
+type (
+	docket struct {
+		Ends  time.Time
+		Early time.Duration // the most by which a timer has preceded Ends
+		Done  []string
+	}
+	docketPlan struct{ Items []string }
+	docketItem struct{ Name string }
+)
+
+// The clocks of the nodes differ by less than Segue corrects.
+func TestTimersKeepTheirDeadlineAndOrder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const delay, dockets = time.Minute, 24
+
+		kinds := []node.Kind{node.NewKind(schema.MustDefine[docket]("docket", 1),
+			node.On("plan", func(t *node.Turn, a *docket, m docketPlan) (_ struct{}, err error) {
+				a.Ends = t.Now().Add(delay)
+				for _, name := range m.Items {
+					err = errors.Join(err, t.After(name, delay, docketItem{name}))
+				}
+
+				return struct{}{}, err
+			}),
+			node.On("do", func(t *node.Turn, a *docket, m docketItem) (struct{}, error) {
+				a.Early, a.Done = max(a.Early, a.Ends.Sub(t.Now())), append(a.Done, m.Name)
+
+				return struct{}{}, nil
+			}),
+			node.Query("get", func(_ *node.Turn, a *docket, _ struct{}) (docket, error) { return *a, nil }))}
+
+		c := newFaultyNodes(t)
+		c.Protect()
+
+		start := func(name string, skew time.Duration) {
+			c.Start(node.Config{
+				Name: name, Machine: name, Shards: 6, Kinds: kinds, WallClock: func() time.Time { return time.Now().Add(skew) },
+			})
+		}
+
+		start("ahead", 20*time.Millisecond)
+		start("behind", -20*time.Millisecond)
+		start("exact", 0)
+		c.Advance(20 * time.Second)
+
+		items := strings.Fields("reserve charge pack ship mail")
+		for i := range dockets {
+			mustCall[struct{}](t, c.Node(1), fmt.Sprint("docket/", i), docketPlan{items})
+		}
+
+		c.Kill(c.Node(0))
+		c.Advance(20 * time.Second)
+		start("late", -30*time.Millisecond)
+		c.MustStop(c.Node(2))
+		c.Advance(2 * delay)
+
+		for i := range dockets {
+			if got := mustCall[docket](t, c.Node(1), fmt.Sprint("docket/", i), struct{}{}); got.Early > 0 || !slices.Equal(got.Done, items) {
+				t.Errorf("docket %d = %+v, want %q, and none early", i, got, items)
+			}
 		}
 	})
 }

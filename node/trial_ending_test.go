@@ -98,14 +98,12 @@ func (c *nodes) wantExpired(process string) {
 	}
 }
 
-func TestKeptFailuresDoNotStopASharedExpiry(t *testing.T) {
+func TestFailingTicksDoNotStopASharedExpiry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newMailTrial(t, false, node.ExpireIdle(10*time.Second))
-		m.order("mailer/once", mailOrder{Timer: "x"})
 		m.order("mailer/periodic", mailOrder{Timer: "x", Period: 3 * time.Second})
 		m.Advance(11 * time.Second)
-		m.wantExpired("mailer/once")
 		m.wantExpired("mailer/periodic")
 	})
 }

@@ -65,10 +65,8 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 }
 
 // panicError is the error for a caller whose turn has panicked. Its text lets [segue.FromCode] add [segue.ErrPanicRecovered].
-func panicError(p *process, err error) error {
-	detail := wire.Clip(fmt.Sprintf("%v, in %s", err, p.Addr), maxCauseBytes)
-
-	return segue.FromCode(segue.ErrPoisoned.Code(), detail+"; "+segue.ErrPanicRecovered.Error())
+func panicError(err error) error {
+	return segue.FromCode(segue.ErrPoisoned.Code(), wire.Clip(err.Error(), maxCauseBytes)+"; "+segue.ErrPanicRecovered.Error())
 }
 
 // protect runs application code and turns its panic into an error.

@@ -126,8 +126,8 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 			return refuse(err)
 		}
 
-		if t.retires(p.kind) {
-			return h.retireTimer(p, t)
+		if reason, retires := t.retires(p.kind); retires {
+			return h.retireTimer(p, t, reason)
 		}
 
 		body = &t.body
@@ -173,8 +173,6 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 
 	return h.handle(p, m, message, e, token, ran)
 }
-
-func (t *timer) retires(k *kind.Kind) bool { return t.abandoned || k.DropsTimer(t.body.Name) }
 
 // dueTimer returns a timer that is still set and may fire.
 func (h *Host) dueTimer(p *process, id string) (*timer, error) {
@@ -323,7 +321,7 @@ func (h *Host) crashed(p *process, e *handoff.Effect, ran *execution, err error)
 
 	h.postpone(p, e, refusedTimerDelay)
 
-	return refuse(panicError(p, err))
+	return refuse(panicError(err))
 }
 
 // create returns the first state of a process.

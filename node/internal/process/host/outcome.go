@@ -65,8 +65,10 @@ func (h *Host) conclude(e *handoff.Effect, ran *execution, reply any, err error)
 // judge encodes the results and the state of a turn.
 func (h *Host) judge(t *Turn, e *handoff.Effect, reply any, err error) (o outcome) {
 	switch {
+	case t.panicked && t.reads:
+		return outcome{err: err, refusal: panicError(fmt.Errorf("%s: %w", t.p.Addr, err))}
 	case t.panicked:
-		return outcome{err: err, refusal: panicError(t.p, err)}
+		return outcome{err: err, refusal: panicError(err)}
 	case err != nil:
 		o = h.judgeError(t, e, err)
 	case e.Timer == "":

@@ -204,13 +204,13 @@ func (h *Host) schedule(p *process, previous *timer, id string, due int64) *time
 
 // expire ends a process that has had no request for the idle timeout.
 func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
-	held := p.held()
+	owes := p.owesWork(h.now())
 
 	s := &h.residents[p.shard]
 	s.mu.Lock()
 
 	r := s.of(p)
-	if r != nil && held.count > 0 { // a message that waits for its retry counts as use
+	if r != nil && owes { // work that waits counts as use
 		r.used = h.now()
 	}
 

@@ -103,6 +103,20 @@ func (p *process) held() (b backlog) {
 	return b
 }
 
+// owesWork reports whether p has a message, or a timer that fires once, that is overdue or waits for a retry.
+func (p *process) owesWork(now int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	for id, t := range p.timers {
+		if (t.due <= now || p.Notes()[extRetry+id] != nil) && p.periodOf(id) == 0 {
+			return true
+		}
+	}
+
+	return false
+}
+
 // atTimerLimit reports whether a process has no room for a timer beside those that a turn adds.
 // Held messages have a limit of their own.
 func (p *process) atTimerLimit(added int) bool {
@@ -177,15 +191,31 @@ func (h *Host) countFailure(f Failure) {
 	}
 }
 
-// retireTimer is the turn of a timer that was abandoned, or whose message the kind drops.
-func (h *Host) retireTimer(p *process, t *timer) handoff.Ran {
+// retires reports whether a timer ends without its handler, and gives a reason if it becomes a dead letter.
+func (t *timer) retires(k *kind.Kind) (reason string, _ bool) {
+	if t.abandoned {
+		return "its handler may have crashed two or more nodes; check their logs", true
+	}
+
+	// A rollback can bring a held message that this release cannot read. As a timer it would block each release that cannot either.
+	if t.holdsMessage() {
+		if err := k.CheckTimer(handoff.Timer{ID: t.id, Body: t.body}); err != nil {
+			return err.Error(), true
+		}
+	}
+
+	return "", k.DropsTimer(t.body.Name)
+}
+
+// retireTimer is the turn of a timer that [timer.retires].
+func (h *Host) retireTimer(p *process, t *timer, reason string) handoff.Ran {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	h.removeTimer(p, t.id)
 
-	if t.abandoned {
-		h.addDeadLetters(p, "its handler may have crashed two or more nodes; check their logs", handoff.Timer{ID: t.id, Body: t.body})
+	if reason != "" {
+		h.addDeadLetters(p, reason, handoff.Timer{ID: t.id, Body: t.body})
 	}
 
 	return handoff.Ran{Exists: p.Remains()}

@@ -11,41 +11,6 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-func TestATimerThatIsSetAgainOnTrialLeavesItsDeadLetter(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := newMailTrial(t, false, retryEvery(time.Second, 1))
-		for range 3 {
-			m.order("mailer/a", mailOrder{Timer: "x"})
-			m.Advance(5 * time.Second)
-		}
-
-		m.finalize(m.Node(0).Admin(), m.rollout)
-		m.Advance(time.Second)
-		wantDeadMail(t, m.Node(0), 3, "attempt 1 failed")
-	})
-}
-
-func TestAKeptDeadLetterOutlastsAReleaseWithoutAPolicy(t *testing.T) {
-	t.Parallel()
-
-	for _, panics := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			m := &mailTrial{}
-			m.good.panics.Store(panics)
-			m.nodes = newNodes(t, node.Config{Shards: 2, Kinds: m.good.kinds()},
-				node.Config{Release: "1.0.1", Kinds: m.bad.kinds(retryEvery(time.Second, 2))})
-			m.rollout = m.bake(m.Node(0).Admin(), "1.0.1")
-
-			m.order("mailer/a", mailOrder{Timer: "x", Send: []string{"y"}})
-			m.Advance(20 * time.Second)
-			m.abort(m.Node(0).Admin(), m.rollout)
-			m.Advance(time.Minute)
-			wantDeadMail(t, m.Node(0), 2, "")
-		})
-	}
-}
-
 type (
 	plainVoucher struct{ Cents int }
 	triedVoucher struct {
@@ -57,7 +22,6 @@ type (
 // failingVouchers returns a release in which a visit sends a voucher to a process, whose handler fails.
 func failingVouchers(to string, v triedVoucher, options ...node.MessageOption) []node.KindOption {
 	return []node.KindOption{
-		retryEvery(time.Second, 1),
 		node.On("voucher", func(*node.Turn, *mailLog, triedVoucher) (struct{}, error) { return struct{}{}, errors.New("a bug") }, options...),
 		node.On("visit", func(t *node.Turn, _ *mailLog, _ mailVisit) (struct{}, error) { return struct{}{}, t.Send(to, v) }),
 	}
@@ -72,7 +36,7 @@ func wantDeadVouchers(t *testing.T, c *nodes, count int) {
 	}
 }
 
-func TestATrialKeepsOnlyMessagesThatConvertToTheOldRelease(t *testing.T) {
+func TestARetryThatDoesNotConvertCostsNoMirror(t *testing.T) {
 	t.Parallel()
 
 	redeem := node.On("voucher", func(_ *node.Turn, log *mailLog, _ plainVoucher) (struct{}, error) {
@@ -112,7 +76,7 @@ func TestATrialKeepsOnlyMessagesThatConvertToTheOldRelease(t *testing.T) {
 	}
 }
 
-func TestATrialKeepsNoMessageForAHandlerThatTheOldReleaseLacks(t *testing.T) {
+func TestARetryForAHandlerThatTheOldReleaseLacksBecomesADeadLetter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var server mailServer
@@ -127,13 +91,14 @@ func TestATrialKeepsNoMessageForAHandlerThatTheOldReleaseLacks(t *testing.T) {
 		c.abort(operator, ro)
 		c.awaitPhase(operator, ro, admin.RolledBack)
 		c.MustStop(c.Node(1))
+		c.Advance(time.Minute)
 		wantDeadVouchers(t, c, 1)
 
 		c.Start(node.Config{Release: "1.0.2", Kinds: server.kinds()}) // a timer without a handler would keep it unready
 	})
 }
 
-func TestATrialKeepsTheFailuresOfANewKindForItsFix(t *testing.T) {
+func TestTheFailuresOfANewKindWaitForItsFix(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := &mailTrial{}
@@ -149,7 +114,7 @@ func TestATrialKeepsTheFailuresOfANewKindForItsFix(t *testing.T) {
 
 		fix := m.Start(node.Config{Release: "1.0.2", Kinds: append(m.good.kinds(), other)})
 		m.follow(m.Node(0), admin.StartRequest{To: "1.0.2", Supersede: true})
-		m.Advance(5 * time.Second)
-		wantMailLog(t, fix, "mailer/a", 2, "x")
+		m.Advance(time.Minute)
+		wantMailLog(t, fix, "mailer/a", 1, "x")
 	})
 }
