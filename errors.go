@@ -48,8 +48,8 @@ var (
 	// owner, or the owner is unreachable or has no lease. Retry with the same request ID.
 	ErrRetry = condition("retry", "temporarily unavailable")
 
-	// ErrMailboxFull is returned when too many requests are queued for the process. Nothing
-	// was run. Retry later, or raise the kind's limit.
+	// ErrMailboxFull is returned when too many requests are queued for the process, or its
+	// handler has met a full queue. The request had no effect. Retry later, or raise the kind's limit.
 	ErrMailboxFull = condition("mailbox_full", "the mailbox of the process is full")
 
 	// ErrBusy is returned when more clients are calling the process than it admits at once. Nothing
@@ -92,12 +92,12 @@ var (
 	// one that a panic poisoned under Segue 0.7.0 or earlier.
 	ErrPoisoned = condition("process_poisoned", "the process is poisoned by a panic")
 
-	// ErrHandler is returned when the handler returned an error. Its changes to the state are
-	// kept; do not retry.
+	// ErrHandler is returned when the handler returned an error. Its turn was undone, unless
+	// the kind declares that error. Do not retry.
 	ErrHandler = condition("handler", "the handler returned an error")
 
-	// ErrStartFailed is returned when the loader or the activation hook of the process failed.
-	// The handler was not run. Retry later.
+	// ErrStartFailed is returned when the loader or the activation hook of the process failed,
+	// or a process that its handler called is unavailable. The turn had no effect. Retry later.
 	ErrStartFailed = condition("start_failed", "the process could not be loaded or activated")
 
 	// ErrCallCycle is returned to a handler that calls a process which is waiting for it.

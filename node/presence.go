@@ -62,7 +62,8 @@ type PresenceChange struct {
 //
 // The handler may be nil. It runs once for each change, after the field has been updated, and
 // several changes may share a turn. If it returns an error, the field is changed back and the change
-// is tried again later. The options are [Internal], [Changed] and [Volatile].
+// is tried again later. Unless the kind declares that error, the whole turn is undone, and its other changes are repeated.
+// The options are [Internal], [Changed] and [Volatile].
 func Presence[S any](
 	field func(state *S) *Members, grace time.Duration,
 	handler func(t *Turn, state *S, change PresenceChange) error, options ...MessageOption,
@@ -112,30 +113,28 @@ func (p presenceHandlers[S]) renew(t *Turn, state *S, m presence.Renewal) (prese
 		}
 	}
 
-	return presence.Renewed{Interval: p.interval}, presence.Renew(&p.field(state).set, m.Members, p.notify(t, state, false))
+	if err := presence.Renew(&p.field(state).set, m.Members, p.notify(t, state, false)); err != nil {
+		return presence.Renewed{}, presence.Refusal{Err: err}
+	}
+
+	return presence.Renewed{Interval: p.interval}, nil
 }
 
 func (p presenceHandlers[S]) tick(t *Turn, state *S, _ presence.Tick) (struct{}, error) {
 	members := p.field(state)
 
-	// Members expire after a fixed number of ticks without a renewal. The error is not returned, because a retry
-	// policy would then repeat this tick and expire the other members early.
 	err := presence.Expire((*host.Turn)(t), &members.set, p.notify(t, state, true))
-	if err != nil {
-		t.Log().Warn("presence handler returned an error; the member stays until the next attempt", "err", err)
-	}
-
 	if members.Len() == 0 {
 		t.Cancel(presence.TickMessage)
 
-		return struct{}{}, nil
+		return struct{}{}, err
 	}
 
-	return struct{}{}, p.schedule(t)
+	return struct{}{}, errors.Join(err, p.schedule(t))
 }
 
-// schedule sets the next tick a whole interval from now. The timer is periodic because a one-shot timer is dropped
-// if its handler panics.
+// schedule sets the next tick a whole interval from now. The timer is periodic so that it outlasts
+// any number of failures.
 func (p presenceHandlers[S]) schedule(t *Turn) error {
 	return t.Every(presence.TickMessage, p.interval, presence.Tick{})
 }

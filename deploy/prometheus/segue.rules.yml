@@ -175,7 +175,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Undeliverable messages are waiting to be retried or discarded.
+          summary: Failed timers or messages are waiting to be retried or discarded.
           action: "segue dead-letters"
       - alert: SegueRequestIDsEvicted
         expr: sum(increase(segue_request_ids_evicted_total[10m])) > 0

@@ -145,22 +145,28 @@ func TestMembersStayUnderLoad(t *testing.T) {
 	}
 }
 
-func TestAPanicAffectsOnlyItsMember(t *testing.T) {
+func TestAFailureAffectsOnlyItsMember(t *testing.T) {
 	t.Parallel()
+	failOneMember(t, "panics")
+	failOneMember(t, "fails")
+}
+
+func failOneMember(t *testing.T, how string) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c, v := testcluster.Volatile(seguetest.New(t)), oldChat(plenty)
 		n := c.Start(v.Config)
 
 		// All four followers wait for the process to exist, and then join in one batch.
 		get(t, n, "a/lines?member=ada")
-		get(t, n, "a/lines?member=join-panics")
-		stuck, zoe := get(t, n, "a/lines?member=leave-panics"), get(t, n, "a/lines?member=zoe")
+		get(t, n, "a/lines?member=join-"+how)
+		stuck, zoe := get(t, n, "a/lines?member=leave-"+how), get(t, n, "a/lines?member=zoe")
 
 		v.post(t, n, 0)
 		c.Advance(3 * grace)
 		stuck.Body.Close()
 		zoe.Body.Close()
-		c.Advance(3 * grace)
+		c.Advance(4 * grace)
 
 		s, err := v.summary.Call(t.Context(), n.Node, "a", struct{}{})
 		if err != nil || len(s.Notices) != 4 || s.Notices[3] != (node.PresenceChange{Member: "zoe", Left: true}) {

@@ -95,6 +95,10 @@ func defineChat[E any](release string, changes []schema.Op, keep node.Retention,
 
 			r.Notices = append(r.Notices, change)
 
+			if (change.Member == "join-fails" && !change.Left) || (change.Member == "leave-fails" && change.Left) {
+				return segue.ErrMailboxFull
+			}
+
 			return nil
 		}),
 		c.say.On(func(t *node.Turn, r *room[E], m say) (struct{}, error) {

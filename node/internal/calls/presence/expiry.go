@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/segue-cluster/segue"
@@ -9,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
-var errPanickedBefore = errors.New("it panicked for this member recently")
+var errSkipped = errors.New("it failed for this member recently")
 
 // overload identifies a refusal for lack of capacity. Other incidents have a member as their subject.
 func overload(addr segue.Address) incident.Key { return incident.Key{Process: addr} }
@@ -35,8 +36,8 @@ func Observer(h *host.Host, kinds map[string]*kind.Kind) host.Observer {
 	}
 }
 
-// Expire runs a tick, unless the process has refused requests since the last one. It skips a member for which left
-// has recently panicked, because each panic also rolls back the departures of the others.
+// Expire runs a tick, unless the process has refused requests since the last one, and returns the first error of left. A failure
+// undoes the departures of all members, so a member is skipped once after an error, and for some time after a panic.
 func Expire(t *host.Turn, set *Set, left func(member string) error) error {
 	if t.OnCopy() {
 		return age(set, left)
@@ -49,18 +50,27 @@ func Expire(t *host.Turn, set *Set, left func(member string) error) error {
 		return nil
 	}
 
-	return age(set, func(member string) error {
-		attempt := incident.Key{Process: t.Address(), Subject: member}
-		if incidents.Recent(attempt) {
-			return errPanickedBefore
+	var first error
+
+	_ = age(set, func(member string) error { // its result may be errSkipped
+		panicked, failed := incident.Key{Process: t.Address(), Subject: "!" + member}, incident.Key{Process: t.Address(), Subject: "?" + member}
+		if incidents.Recent(panicked) || incidents.Recent(failed) {
+			incidents.Forget(failed)
+
+			return errSkipped
 		}
 
-		incidents.Note(attempt)
-
+		incidents.Note(panicked)
 		err := left(member)
+		incidents.Forget(panicked) // not reached after a panic
 
-		incidents.Forget(attempt) // not reached after a panic
+		if err != nil {
+			incidents.Note(failed)
+			first = cmp.Or(first, err)
+		}
 
 		return err
 	})
+
+	return first
 }

@@ -31,9 +31,15 @@ type RetryPolicy struct {
 	Delay, MaxDelay time.Duration
 }
 
+const (
+	defaultAttempts = 10
+	defaultDelay    = time.Second
+	defaultMaxDelay = 5 * time.Minute
+)
+
 // DefaultRetry returns the policy of a handler for which the service has declared none.
 func DefaultRetry() RetryPolicy {
-	return RetryPolicy{Attempts: 10, Delay: time.Second, MaxDelay: 5 * time.Minute}
+	return RetryPolicy{defaultAttempts, defaultDelay, defaultMaxDelay}
 }
 
 // RetryOf returns the retry policy of a handler.

@@ -72,7 +72,7 @@ func New() *Metrics {
 		}, []string{"what"}),
 		Failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_background_failures_total",
-			Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter, dropped, or kept for a rollback.",
+			Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter, or dropped if the next tick replaces it.",
 		}, []string{"outcome"}),
 		fields: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_dropped_fields_total",
