@@ -14,7 +14,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -28,9 +27,9 @@ func TestLongChecks(t *testing.T) {
 		begun, free := make(chan string, busy), make(chan struct{})
 		defer close(free)
 
-		kinds := []node.Kind{stuckKind(begun, free), diaryKind()}
+		kinds := []node.Kind{stuckKind(begun, free), draftKind()}
 		c := newNodes(t, node.Config{Shards: 8, Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds, AdminToken: token})
-		mustCall[sum](t, c.Node(0), "diary/cyclic", add{By: wire.DefaultElements + 1})
+		mustCall[sum](t, c.Node(0), "article/heavy", sum{3 << 20})
 
 		calls, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -60,7 +59,7 @@ func TestLongChecks(t *testing.T) {
 		}
 
 		_, err = operator.StartRollout(t.Context(), req)
-		fails(t, err, segue.ErrRefused, "diary/cyclic cannot move")
+		fails(t, err, segue.ErrRefused, "article/heavy", "--accept-pause")
 	})
 }
 
@@ -68,15 +67,18 @@ func TestLongChecks(t *testing.T) {
 func TestChecksNoticeGrowth(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		kinds := []node.Kind{diaryKind()}
+		kinds := []node.Kind{draftKind()}
 		c := newNodes(t, node.Config{Shards: 8, Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
 
-		mustCall[sum](t, c.Node(0), "diary/1", add{By: 1})
-		c.Advance(15 * time.Second) // the periodic check sees it
-		mustCall[sum](t, c.Node(0), "diary/1", add{By: wire.DefaultElements})
+		mustCall[sum](t, c.Node(0), "article/1", sum{1})
+
+		if p, err := c.Node(1).Admin().Plan(t.Context(), admin.PlanRequest{To: "1.0.1"}); err != nil || !p.Ready { // marks it as small
+			t.Fatalf("Plan() = %+v, %v", p, err)
+		}
+
+		mustCall[sum](t, c.Node(0), "article/1", sum{3 << 20})
 
 		_, err := c.Node(1).Admin().StartRollout(t.Context(), admin.StartRequest{To: "1.0.1"})
-		fails(t, err, segue.ErrRefused, "diary/1 cannot move")
-		c.Await("the periodic check notices", func() bool { return c.Node(0).Log.Has("cannot be encoded", "diary/1") })
+		fails(t, err, segue.ErrRefused, "article/1", "--accept-pause")
 	})
 }

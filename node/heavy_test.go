@@ -24,20 +24,24 @@ func TestHeavyProcesses(t *testing.T) {
 	synctest.Test(t, testHeavyProcesses)
 }
 
-func testHeavyProcesses(t *testing.T) {
+func draftKind() node.Kind {
 	type draft struct {
 		Data []byte
-		Self *draft
+		Seal brittle
 	}
 
-	kind := node.NewKind(schema.MustDefine[draft]("article", 1), node.On("print", func(t *node.Turn, d *draft, m sum) (sum, error) {
+	return node.NewKind(schema.MustDefine[draft]("article", 1), node.On("print", func(t *node.Turn, d *draft, m sum) (sum, error) {
 		d.Data = make([]byte, m.N)
 		if t.Key() == "immovable" {
-			d.Self = d
+			d.Seal = failingSoon("encode")
 		}
 
 		return m, nil
 	}))
+}
+
+func testHeavyProcesses(t *testing.T) {
+	kind := draftKind()
 	c := newNodes(t, // the measured pause is the network's latency
 		node.Config{Expect: 1, Shards: 8, Kinds: []node.Kind{kind, albumKind()}},
 		node.Config{Release: "1.0.1", Kinds: []node.Kind{kind, albumKind()}},
@@ -50,6 +54,7 @@ func testHeavyProcesses(t *testing.T) {
 	}
 
 	fillAlbum(t, c.Node(0), "album/in-containers", 1024)
+	c.Advance(2 * time.Second)
 
 	operator := c.Node(1).Admin()
 	stay, pause := 1, admin.MaxPause.Milliseconds()
@@ -59,7 +64,7 @@ func testHeavyProcesses(t *testing.T) {
 		stay     *int
 		refusals [][]string
 	}{
-		{0, nil, [][]string{{"article/heavier, article/heavy without", "--accept-pause"}, {"article/immovable cannot move", "--max-quarantined 1", "contains itself"}}},
+		{0, nil, [][]string{{"article/heavier, article/heavy without", "--accept-pause"}, {"article/immovable cannot move", "--max-quarantined 1", "cannot encode"}}},
 		{pause, nil, [][]string{{"article/immovable"}}},
 		{0, &stay, [][]string{{"article/heavier"}}},
 		{pause, &stay, nil},

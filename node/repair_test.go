@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -40,6 +41,7 @@ func lockboxKind(mirrors int) node.Kind {
 
 			return struct{}{}, nil
 		}),
+		node.On("spoil", func(_ *node.Turn, b *lockbox, _ struct{}) (struct{}, error) { b.Count = -1; return struct{}{}, nil }),
 		node.On("panic", func(_ *node.Turn, b *lockbox, _ struct{}) (struct{}, error) { panic(b.PIN) }),
 		node.Query("look", func(_ *node.Turn, b *lockbox, _ struct{}) (lockbox, error) { return *b, nil }))
 }
@@ -107,9 +109,11 @@ func TestRepair(t *testing.T) {
 
 			want(7, "s3cret")
 			fails(t, discreet(put("8", false)), segue.ErrRefused, "has changed")
+			says(t, discreet(call("spoil")), "had no effect", "withheld")
+			fails(t, discreet(call("panic")), segue.ErrPoisoned)
 
 			if mirrors == 0 {
-				fails(t, discreet(call("panic")), segue.ErrPoisoned)
+				must(nil, testcluster.Poison(ctx, operator, addr.String(), "s3cret"))
 
 				p, err := operator.GetProcess(ctx, addr)
 				must(p, err)

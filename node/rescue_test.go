@@ -16,12 +16,11 @@ import (
 type (
 	locker struct {
 		Items section.Map[int, string]
-		Ring  *ringLink
+		Seal  brittle
 	}
-	ringLink   struct{ Next *ringLink }
 	fillLocker struct {
 		Items int
-		Cycle bool
+		Break bool
 	}
 	jamLocker struct{}
 )
@@ -33,9 +32,8 @@ func lockerKind(free <-chan struct{}, mirrors int) node.Kind {
 				l.Items.Set(l.Items.Len(), fmt.Sprintf("%300d", 0))
 			}
 
-			if m.Cycle {
-				l.Ring = &ringLink{}
-				l.Ring.Next = l.Ring
+			if m.Break {
+				l.Seal = failingSoon("encode")
 			}
 
 			return struct{}{}, nil
@@ -72,7 +70,7 @@ func TestStopWithBadProcesses(t *testing.T) {
 		"stuck, mirrored by its changes": {mirrors: 1, processes: 2, before: 1000, after: 5, spoil: jamLocker{}},
 		"stuck query":                    {processes: 2, before: 3, spoil: lasting{}},
 		"stuck, no mirror":               {processes: 2, before: 3, spoil: jamLocker{}, lost: true},
-		"more cycles than quarantine":    {processes: 10, before: 3, spoil: fillLocker{Cycle: true}, lost: true},
+		"more faults than quarantine":    {processes: 10, before: 3, spoil: fillLocker{Break: true}, lost: true},
 	} {
 		inRack(t, name, node.Config{}, func(t *testing.T, r *rack) {
 			t.Helper()
@@ -106,6 +104,7 @@ func TestStopWithBadProcesses(t *testing.T) {
 
 			time.Sleep(3 * time.Second)
 			each(tt.spoil)
+			time.Sleep(2 * time.Second)
 
 			began := time.Now()
 

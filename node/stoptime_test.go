@@ -21,12 +21,12 @@ func TestStopDoesNotWait(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				configs := make([]node.Config, size)
 				for i := range configs {
-					configs[i] = node.Config{Shards: 8, Kinds: []node.Kind{diaryKind()}}
+					configs[i] = node.Config{Shards: 8, Kinds: []node.Kind{counterKind()}}
 				}
 
 				c := newNodes(t, configs...)
 				leader, others := c.Node(0), c.Nodes()[1:]
-				wantAdd(t, leader, "diary/1", 1, 1)
+				wantAdd(t, leader, "counter/1", 1, 1)
 				c.Advance(3 * time.Second)
 
 				began := time.Now()
@@ -37,7 +37,7 @@ func TestStopDoesNotWait(t *testing.T) {
 					t.Errorf("the stop took %v of simulated time", took)
 				}
 
-				wantAdd(t, others[0], "diary/1", 1, 2)
+				wantAdd(t, others[0], "counter/1", 1, 2)
 
 				for _, n := range others {
 					c.Await("the leave is known", func() bool { return n.Log.Has("member left") })

@@ -173,6 +173,10 @@ func TestStubbornProcesses(t *testing.T) {
 			t.Error("the panic is not in the log with its stack")
 		}
 
+		if err := testcluster.Poison(ctx, before.Admin(), "fuse/1", "short circuit"); err != nil {
+			t.Fatal(err)
+		}
+
 		// A process that panics at its first message is not created.
 		refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
 		refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
@@ -217,7 +221,7 @@ func TestStubbornProcesses(t *testing.T) {
 
 		refusedAt(ctx, t, after, "note/1/read", http.StatusServiceUnavailable, segue.ErrKindNotServed, "this release does not define kind note")
 		refusedAt(ctx, t, before, "note/1/read", http.StatusServiceUnavailable, segue.ErrKindNotServed, "this release does not define kind note")
-		refusedAt(ctx, t, after, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, `the handler of "light" panicked: short circuit`)
+		refusedAt(ctx, t, after, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "panicked: short circuit")
 		refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
 		refusedAt(ctx, t, before, "no-such/1/x", http.StatusNotFound, segue.ErrUnknownKind, `kind "no-such"`, "this release has only alarm, cart, counter, fuse, shelf")
 

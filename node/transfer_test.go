@@ -31,8 +31,8 @@ type (
 		Blob  []byte
 	}
 	cargoLink struct {
-		N           int
-		Next, Other *cargoLink
+		N    int
+		Next *cargoLink
 	}
 	cargoShelf struct{ Entries section.Map[string, cargo] }
 	cargoOrder struct{ Do string }
@@ -53,9 +53,6 @@ func (c *cargo) apply(m cargoOrder) string {
 			}
 		case "large":
 			c.Blob = bytes.Repeat([]byte("123456789"), 1<<20)
-		case "cycle":
-			c.List = &cargoLink{Next: c.List}
-			c.List.Other = &cargoLink{Next: c.List, Other: c.List}
 		case "clear":
 			*c = cargo{}
 		case "panic":

@@ -16,32 +16,39 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// brittle has a marshaler that panics on request.
-type brittle struct{ fault string }
+// brittle has a marshaler that panics on request, from some time on.
+type brittle struct {
+	fault string
+	from  int64 // Unix time
+}
+
+// failingSoon returns a value that passes the check of the turn that stores it, and has its fault two seconds later.
+func failingSoon(fault string) brittle { return brittle{fault, time.Now().Unix() + 2} }
+
+func (b *brittle) fail(fault string) {
+	if b.fault == fault && time.Now().Unix() >= b.from {
+		panic("cannot " + fault)
+	}
+}
 
 func (b *brittle) MarshalText() ([]byte, error) {
-	if b.fault == "encode" {
-		panic("cannot encode")
-	}
+	b.fail("encode")
 
-	return []byte(b.fault), nil
+	return fmt.Appendf(nil, "%q %d", b.fault, b.from), nil
 }
 
 func (b *brittle) UnmarshalText(text []byte) error {
-	b.fault = string(text)
-	if b.fault == "decode" {
-		panic("cannot decode")
-	}
+	_, err := fmt.Sscanf(string(text), "%q %d", &b.fault, &b.from)
+	b.fail("decode")
 
-	return nil
+	return err
 }
 
 type agenda struct {
-	Note       brittle
-	Host, Next *string
-	Due        time.Time
-	Slots      section.Map[int, time.Time]
-	count      int `msgpack:"-"`
+	Note  brittle
+	Due   time.Time
+	Slots section.Map[int, time.Time]
+	count int `msgpack:"-"`
 }
 
 func agendaConfig(release string) node.Config {
@@ -49,11 +56,7 @@ func agendaConfig(release string) node.Config {
 
 	return node.Config{Release: release, Shards: 1, Kinds: []node.Kind{node.NewKind(state,
 		node.On("fill", func(t *node.Turn, a *agenda, slots *wrapperspb.Int64Value) (struct{}, error) {
-			a.Note.fault, a.Due = t.Key(), time.Date(2026, 3, 6, 21, 0, 0, 0, time.FixedZone("EST", -5*3600))
-			a.Host = new("a")
-			if t.Key() == "shared" {
-				a.Next = a.Host
-			}
+			a.Note, a.Due = failingSoon(t.Key()), time.Date(2026, 3, 6, 21, 0, 0, 0, time.FixedZone("EST", -5*3600))
 
 			for ; a.count < int(slots.GetValue()); a.count++ {
 				a.Slots.Set(a.count, a.Due)
@@ -85,15 +88,16 @@ func TestCodecFaultQuarantinesOneProcess(t *testing.T) {
 		c := newNodes(t)
 
 		old, next := c.Start(agendaConfig("1.0.0")), c.Start(agendaConfig("1.0.1"))
-		keys := []string{"decode", "encode", "good", "shared"}
+		keys := []string{"decode", "encode", "good"}
 
 		for _, key := range keys {
 			mustCall[struct{}](t, next, "agenda/"+key, wrapperspb.Int64(1))
 		}
 
+		c.Advance(2 * time.Second)
+
 		re, err := old.Admin().Rehearse(t.Context(), admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
-		if err != nil || len(re.Failures) != 3 ||
-			lacks(fmt.Sprint(re.Failures), []string{"cannot decode", "cannot encode", "agenda/shared changed", "Next", "shared with field Host"}) {
+		if err != nil || len(re.Failures) != 2 || lacks(fmt.Sprint(re.Failures), []string{"cannot decode", "cannot encode"}) {
 			t.Errorf("Rehearse() = %+v, %v", re, err)
 		}
 

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 
@@ -9,8 +10,8 @@ import (
 
 // AfterLoad sets a hook that rebuilds what is not encoded: indexes and back pointers in fields
 // tagged `msgpack:"-"`, shared pointers, and maps that omitempty left nil. It runs on every
-// decoded value of the head, before [Validate]. That includes rehearsal copies, so it must have
-// no side effects and leave the encoded content as it is. An error refuses the state.
+// decoded value of the head, before [Validate]. That includes the copies that check a write or a
+// rehearsal, so it must have no side effects and leave the encoded content as it is. An error refuses the state.
 func AfterLoad[T any](rebuild func(*T) error) Part {
 	return Part{func(b *builder) {
 		switch {
@@ -62,6 +63,23 @@ func (c *chain) loaded(v any) error {
 	}
 
 	return c.valid(v)
+}
+
+// Reloads returns an error if the encoding b of a whole state v would fail to decode, in the [AfterLoad] hook or in the invariant,
+// or if [Survives] finds a difference. It decodes b only if there is a hook, or if a part of v may not survive.
+//
+// Unsupported: only Segue's own packages may use it.
+func Reloads(s Schema, v any, b []byte) error {
+	if s.core().afterLoad == nil {
+		return cmp.Or(Survives(s, v, b, Everything), s.Valid(v))
+	}
+
+	decoded, err := s.Decode(b)
+	if err != nil || wire.Exact(v) || wire.Compare(v, decoded) == nil {
+		return err
+	}
+
+	return Survives(s, v, b, Everything) // it also accepts a copy that was equal before the hook
 }
 
 // Survives checks that a value of the head equals what its encoding b decodes to, after the [AfterLoad] hook. The

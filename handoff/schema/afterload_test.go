@@ -107,3 +107,23 @@ func TestResidueSurvivesTheLossOfZones(t *testing.T) {
 		t.Errorf("got %v, want the note back", got)
 	}
 }
+
+// The check of each write must neither decode nor visit an ordinary state.
+func TestReloadsIsFreeForPlainData(t *testing.T) {
+	type plain struct {
+		Rows  []struct{ At time.Time }
+		Index map[string][]int
+		Only  *cell
+	}
+
+	k := schema.MustDefine[plain]("plain", 1)
+	v := &plain{Rows: make([]struct{ At time.Time }, 100), Index: map[string][]int{"a": {1}}, Only: &cell{}}
+
+	if n := testing.AllocsPerRun(10, func() {
+		if err := schema.Reloads(k, v, nil); err != nil {
+			t.Fatal(err)
+		}
+	}); n > 0 {
+		t.Errorf("Reloads makes %v allocations, want none", n)
+	}
+}

@@ -128,7 +128,7 @@ func Was[T any](v Version) Part {
 }
 
 // Validate sets the head's invariant. It runs on every decoded value of the head, converted or
-// not, and must not modify its argument. An error rejects the state.
+// not, and on a process's state after each write. It must not modify its argument. An error rejects the state.
 func Validate[T any](check func(T) error) Part {
 	return Part{func(b *builder) {
 		switch {

@@ -10,21 +10,21 @@ import (
 // *[Error] of class [Changed]. Unlike a comparison of encodings, it detects shared pointers and maps that became
 // copies, and empty maps that became nil. Fields that are not encoded are ignored. The original must be encodable.
 func Compare(original, decoded any) error {
-	return new(comparer).top(original, decoded)
-}
+	a := reflect.ValueOf(original).Elem()
 
-// Exact reports whether the value that v points to is certain to equal its decoded copy. It is
-// much cheaper than making that copy. The value must be encodable.
-func Exact(v any) bool {
-	c := comparer{predict: true}
+	p, err := planOf(a.Type())
+	if err != nil {
+		return err
+	}
 
-	return c.top(v, v) == nil
+	c := comparer{seen: map[identity]sighting{}}
+
+	return c.value(p, a, reflect.ValueOf(decoded).Elem())
 }
 
 type comparer struct {
-	predict bool // set by Exact, which has no copy: fail on anything that decoding could change
-	seen    map[identity]sighting
-	field   string // the name of the struct field being compared, for errors
+	seen  map[identity]sighting
+	field string // the name of the struct field being compared, for errors
 }
 
 // A sighting is the first visit to memory that can be shared.
@@ -35,19 +35,6 @@ type sighting struct {
 
 func changed(format string, args ...any) error { return refuse(Changed, -1, format, args...) }
 
-func (c *comparer) top(original, decoded any) error {
-	a := reflect.ValueOf(original).Elem()
-
-	p, err := planOf(a.Type())
-	if err != nil {
-		return err
-	}
-
-	c.seen = map[identity]sighting{}
-
-	return c.value(p, a, reflect.ValueOf(decoded).Elem())
-}
-
 // alias checks that references which are equal in the original are equal in the copy.
 func (c *comparer) alias(p *plan, a, b reflect.Value) error {
 	id := identity{p, a.Pointer()}
@@ -55,7 +42,7 @@ func (c *comparer) alias(p *plan, a, b reflect.Value) error {
 	first, ok := c.seen[id]
 	if !ok {
 		c.seen[id] = sighting{a, b, c.field}
-	} else if c.predict || first.decoded.Pointer() != b.Pointer() {
+	} else if first.decoded.Pointer() != b.Pointer() {
 		return changed("a %v is shared with field %s and would become a copy; store a key instead, or relink it in schema.AfterLoad",
 			a.Type(), first.field)
 	}
@@ -92,7 +79,7 @@ func (c *comparer) value(p *plan, a, b reflect.Value) error {
 	case opStruct:
 		return c.structure(p, a, b)
 	case opOpaque, opCodec:
-		same = !c.predict && sameCustom(a, b)
+		same = sameCustom(a, b)
 	}
 
 	if !same {
@@ -163,16 +150,10 @@ func (c *comparer) list(p *plan, a, b reflect.Value) error {
 func (c *comparer) structure(p *plan, a, b reflect.Value) error {
 	for i := range p.fields {
 		f := &p.fields[i]
-		x, y := f.in(a), f.in(b)
-
-		if c.predict && f.omit && f.plan.op == opMap && x.Len() == 0 {
-			y = reflect.Zero(f.plan.typ)
-		}
-
 		outer := c.field
 		c.field = f.goName
 
-		if err := c.value(f.plan, x, y); err != nil {
+		if err := c.value(f.plan, f.in(a), f.in(b)); err != nil {
 			return under(f.goName, err)
 		}
 
@@ -201,13 +182,9 @@ func (c *comparer) entries(p *plan, a, b reflect.Value) error {
 		return changed("the map would change its size")
 	}
 
-	if c.predict && p.key.flat() && p.elem.flat() {
-		return nil
-	}
-
 	for key, x := range a.Seq2() {
 		y := b.MapIndex(key)
-		if !y.IsValid() || (c.predict && !p.key.flat()) {
+		if !y.IsValid() {
 			return changed("a key of type %v would no longer be found; use its text as the key", p.key.typ)
 		}
 

@@ -53,7 +53,10 @@ type plan struct {
 	variants map[string]*plan // for opUnion: the concrete types by name
 	empty    reflect.Value    // for opSlice: an empty, non-nil slice
 
+	id        int  // distinguishes the types in the root type
+	uses      int  // how many values of this type the root type can contain: 1, or more for any higher number
 	pointee   bool // the root type passed to planOf contains a pointer to this type
+	doubtful  bool // [Exact] must visit values of this type
 	recursive bool // values can contain a cycle; set only on the plans that planOf returns
 
 	templates *templates // a fast path for small structs of scalars, or nil; set only on the plans that planOf returns
@@ -132,9 +135,12 @@ func compile(t reflect.Type) (*plan, error) {
 		return nil, errors.Join(b.errs...)
 	}
 
+	p.count(1)
+
 	for t, inner := range b.seen {
 		customs.LoadOrStore(t, inner.custom)
 		inner.access = accessOf(inner)
+		inner.doubtful = inner.reaches((*plan).causesDoubt, map[*plan]bool{})
 	}
 
 	p.recursive = p.reachesCycle(map[*plan]bool{})
@@ -203,7 +209,7 @@ func (b *builder) build(t reflect.Type, path string) *plan {
 		return p
 	}
 
-	p := &plan{typ: t, size: int(t.Size())}
+	p := &plan{typ: t, size: int(t.Size()), id: len(b.seen)}
 	b.seen[t] = p
 
 	if t == reflect.TypeFor[time.Time]() {

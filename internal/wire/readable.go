@@ -36,22 +36,30 @@ func ReadableAs[T any](b []byte, l Limits) bool { return Readable(b, reflect.Typ
 func HasCustom(t reflect.Type) bool {
 	p, err := planOf(t)
 
-	return err != nil || p.hasCustom(map[*plan]bool{})
+	return err != nil || p.reaches((*plan).customized, map[*plan]bool{})
 }
 
-func (p *plan) hasCustom(seen map[*plan]bool) bool {
+func (p *plan) customized() bool { return p.op == opOpaque || p.op == opCodec }
+
+// reaches reports whether p is or contains a type that matches.
+func (p *plan) reaches(match func(*plan) bool, seen map[*plan]bool) bool {
 	if p == nil || seen[p] {
 		return false
 	}
 
 	seen[p] = true
 
+	return match(p) || slices.ContainsFunc(p.parts(), func(part *plan) bool { return part.reaches(match, seen) })
+}
+
+// parts returns the types that p contains directly. Some may be nil.
+func (p *plan) parts() []*plan {
 	parts := slices.AppendSeq([]*plan{p.key, p.elem}, maps.Values(p.variants))
 	for i := range p.fields {
 		parts = append(parts, p.fields[i].plan)
 	}
 
-	return p.op == opOpaque || p.op == opCodec || slices.ContainsFunc(parts, func(part *plan) bool { return part.hasCustom(seen) })
+	return parts
 }
 
 // pass reads n values of p's type into a scratch value and discards them.

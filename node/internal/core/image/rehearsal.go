@@ -39,10 +39,9 @@ func Isolate(f func() error) error {
 
 // A Sample is a copy of a process for a rehearsal. Of a large state it has only some entries.
 type Sample struct {
-	Sealed  handoff.Sealed
-	Record  handoff.Record // decoded from Sealed
-	Took    time.Duration  // time to encode the sample
-	Altered error          // set if encoding and decoding the state, as a move does, would change its Go value
+	Sealed handoff.Sealed
+	Record handoff.Record // decoded from Sealed
+	Took   time.Duration  // time to encode the sample
 }
 
 // Sample copies a process in this release's version.
@@ -62,14 +61,6 @@ func (x *Codec) Sample(c *Content, env Envelope) (s Sample, err error) {
 
 	if err == nil {
 		s.Record, err = s.Sealed.Record(x.Now())
-	}
-
-	switch {
-	case err != nil || c.State == nil:
-	case p != nil:
-		s.Altered = schema.Survives(c.kind.State, p.root, s.Record.State, schema.Ordinary)
-	default:
-		s.Altered = schema.Survives(c.kind.State, c.State, s.Record.State, schema.Everything)
 	}
 
 	return s, err

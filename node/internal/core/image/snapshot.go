@@ -2,12 +2,14 @@ package image
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // ErrNoCopy means that this node does not hold the requested state.
@@ -72,19 +74,57 @@ func (c *Content) encodeRoot(state any) (*buffer, error) {
 	return b, nil
 }
 
-// Check returns an error if the state that a turn has left could not be kept.
-func (s *Snapshot) Check(c *Content, state any) (err error) {
-	if k := c.kind; s.entries != nil && !k.plain {
-		if set, changed := s.entries.Changes(); changed {
-			_, err = k.State.EncodeAs(&schema.Ctx{Process: c.Addr.Key, Share: schema.Entries}, set, k.State.Head())
+// Check returns an error if the state that a turn has left would not come back equal from its encoding.
+func (s *Snapshot) Check(c *Content, state any) error {
+	var set any // the entries that the turn has set
+
+	if k := c.kind.State; s.entries != nil {
+		if entries, changed := s.entries.Changes(); changed {
+			set = entries
+			if _, err := k.EncodeAs(&schema.Ctx{Process: c.Addr.Key, Share: schema.Entries}, set, k.Head()); err != nil {
+				return err
+			}
 		}
 	}
 
-	if err == nil {
-		s.after, err = c.encodeRoot(state)
+	after, err := c.encodeRoot(state)
+	if err != nil {
+		return err
 	}
 
-	return err
+	if err := c.reloads(state, after.state, set); err != nil {
+		after.free()
+
+		return err
+	}
+
+	s.after = after
+
+	return nil
+}
+
+// reloads is [schema.Reloads] for an encodable state. Of its containers, it checks only the entries in set, which may be nil.
+func (c *Content) reloads(state any, root []byte, set any) error {
+	k, l := c.kind.State, c.kind.Layout
+	if l == nil {
+		return schema.Reloads(k, state, root)
+	}
+
+	part := l.Root(state)
+	if set != nil {
+		l.Adopt(part, set)
+	}
+
+	if wire.Exact(part) {
+		return k.Valid(state)
+	}
+
+	b, err := k.Encode(part)
+	if err != nil {
+		return err
+	}
+
+	return cmp.Or(schema.Survives(k, part, b, schema.Ordinary), k.Valid(state))
 }
 
 // Changed reports whether a state may differ from the snapshot. Fields that are not encoded do not count.
@@ -102,7 +142,8 @@ func (s *Snapshot) Changed(c *Content, state any) bool {
 
 	defer now.free()
 
-	return !bytes.Equal(now.state, s.before.state)
+	// The encoding shows neither a pointer that has become shared, nor an empty map that is omitted.
+	return !bytes.Equal(now.state, s.before.state) || (c.State != nil && c.reloads(state, now.state, nil) != nil)
 }
 
 // Restore returns a new state that equals the recorded one. The former state loses its containers. If the snapshot cannot be

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/text/scrub"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
@@ -217,9 +218,17 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 	return admin.CallResult{Owner: res.Owner, Reply: res.Body}, nil
 }
 
-// withoutPanicText replaces the text of a panic or a decoding failure if it may quote masked fields.
+// withoutPanicText replaces the text of a panic, an invariant or a decoding failure if it may quote masked fields.
 func withoutPanicText(k *kind.Kind, process segue.Address, err error) error {
-	if !errors.Is(err, segue.ErrPoisoned) || !statejson.Masks(k.StateType) {
+	if !statejson.Masks(k.StateType) {
+		return err
+	}
+
+	if !errors.Is(err, segue.ErrPoisoned) {
+		if text := scrub.Causes.Text(err.Error()); text != err.Error() {
+			return segue.FromCode(segue.CodeOf(err), text)
+		}
+
 		return err
 	}
 

@@ -79,7 +79,11 @@ func (h *Host) judge(t *Turn, e *handoff.Effect, reply any, err error) (o outcom
 		return o
 	}
 
-	if err := t.snapshot.Check(&t.p.Content, t.state); err != nil {
+	switch err := t.snapshot.Check(&t.p.Content, t.state); {
+	case err == nil:
+	case o.declared && t.p.State == nil && len(t.peekExtras().set) == 0 && !t.snapshot.Changed(&t.p.Content, t.state):
+		t.ended = true // the handler has declined to create the process, whose initial state need not be valid
+	default:
 		return t.refusal("its state cannot be kept", codec.WrapLimit(err))
 	}
 

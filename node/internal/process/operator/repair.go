@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/base/membudget"
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -161,22 +160,6 @@ func mayPatch(p host.Process, s *shownState, tag string) error {
 		return fmt.Errorf("the state of %s cannot be patched: %w", p.Addr, s.unshown)
 	case tag != "" && tag != s.tag:
 		return fmt.Errorf("%s has changed since it was read; read it again, or omit the etag: %w", p.Addr, segue.ErrRefused)
-	}
-
-	return survivesReload(p)
-}
-
-// survivesReload returns an error if [reload] would change fields of the state that a patch does not name. It ignores other
-// faults of the state, because the patch may repair them.
-func survivesReload(p host.Process) error {
-	b, err := p.Kind().State.Encode(p.State)
-	if err == nil {
-		err = schema.Survives(p.Kind().State, p.State, b, schema.Everything)
-	}
-
-	if e, ok := errors.AsType[*schema.Error](err); ok && e.Class == schema.ClassChanged {
-		return fmt.Errorf("a patch would also change other fields of %s, such as shared pointers (%s); restore them in schema.AfterLoad, "+
-			`or accept the change with "segue processes put": %w`, p.Addr, disclose(p, err.Error()), segue.ErrRefused)
 	}
 
 	return nil

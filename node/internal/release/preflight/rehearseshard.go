@@ -74,7 +74,6 @@ type rehearsed struct {
 	kind    *kindReport
 	record  []byte
 	pause   time.Duration // this node's part of the predicted pause
-	altered *Failure      // from encoding and decoding on this node; reported unless the target reports a failure
 	replays []*comparedReplay
 }
 
@@ -232,8 +231,6 @@ func (x *rehearser) count(batch []rehearsed, results []DryRunResult, trip time.D
 		switch {
 		case r.Failure != nil:
 			x.fail(c.kind, r.Failure)
-		case c.altered != nil && c.altered.Class == classChanged: // other local failures may not occur at the target
-			x.fail(c.kind, c.altered)
 		case r.Parked:
 			c.kind.Parked++
 		default:
@@ -283,7 +280,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		return out, false, nil
 	}
 
-	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: failureOf(addr, c.Altered)}
+	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took}
 
 	if x.needsConversion(addr, c) {
 		if f := x.convert(addr, &c.Record, &out); f != nil {
