@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -13,13 +14,14 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-func TestPoisonedSenderKeepsDeadLettersInACheckpoint(t *testing.T) {
+func TestDeadLettersOutlastACheckpoint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := node.Config{Name: "only", Expect: 1, Shards: 4, DataDir: t.TempDir(), Checkpoint: true, Kinds: []node.Kind{
 			node.NewKind(schema.MustDefine[wallet]("clerk", 1),
 				node.On("spend", func(t *node.Turn, _ *wallet, _ spend) (struct{}, error) { return struct{}{}, t.Send("clerk/a", paid{}) }),
-				node.On("paid", func(*node.Turn, *wallet, paid) (struct{}, error) { panic("out of order") })),
+				node.On("paid", func(*node.Turn, *wallet, paid) (struct{}, error) { panic("out of order") }),
+				retryEvery(time.Second, 1)),
 		}}
 		c, ctx := newNodes(t, cfg), t.Context()
 
@@ -46,21 +48,17 @@ func TestDeadLetters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var (
-			repaired atomic.Bool
 			received atomic.Int64
 			list     admin.DeadLetters
 		)
 
 		kinds := []node.Kind{walletKind(), node.NewKind(schema.MustDefine[wallet]("clerk", 1),
 			node.On("paid", func(*node.Turn, *wallet, paid) (struct{}, error) {
-				if !repaired.Load() {
-					panic("out of order")
-				}
-
 				received.Add(1)
 
 				return struct{}{}, nil
-			}))}
+			}, node.MustExist()),
+			node.On("hire", func(*node.Turn, *wallet, spend) (struct{}, error) { return struct{}{}, nil }))}
 		c := newNodes(t, node.Config{Shards: 4, Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
 		ctx, operator := t.Context(), c.Node(0).Admin()
 
@@ -90,7 +88,7 @@ func TestDeadLetters(t *testing.T) {
 		must(operator.ResetProcess(ctx, "wallet/a"))
 		listed(3)
 
-		if d := list.Letters[0]; d.Process != "wallet/a" || d.To != "clerk/a" || d.Message != "paid" || !strings.Contains(d.Reason, "out of order") {
+		if d := list.Letters[0]; d.Process != "wallet/a" || d.To != "clerk/a" || d.Message != "paid" || !strings.Contains(d.Reason, "does not exist") {
 			t.Errorf("dead letter = %+v", d)
 		}
 
@@ -120,7 +118,7 @@ func TestDeadLetters(t *testing.T) {
 		all := admin.DeadLetterRequest{Process: "wallet/a", All: true}
 		must(operator.ResolveDeadLetters(ctx, admin.RetryDeadLetters, all))
 		listed(2) // they failed again
-		repaired.Store(true)
+		mustCall[struct{}](t, c.Node(0), "clerk/a", spend{})
 		must(operator.ResolveDeadLetters(ctx, admin.RetryDeadLetters, all))
 		c.Await("both are delivered", func() bool { return received.Load() == 2 })
 		listed(0)

@@ -160,6 +160,8 @@ func TestSendRefuses(t *testing.T) {
 			}
 		}
 
+		mustCall[struct{}](t, n, "wallet/a", spend{})
+
 		if _, err := node.Call[seen](t.Context(), n.Node, "wallet/a", look{Send: "wallet/b"}); err == nil || !strings.Contains(err.Error(), "query") {
 			t.Errorf("a query sends a message: %v", err)
 		}

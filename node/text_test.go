@@ -43,11 +43,11 @@ func TestErrorsOfAnyBytes(t *testing.T) {
 		for i := range 16 {
 			process := fmt.Sprintf("refuser/%d", i)
 
-			for _, n := range c.Nodes() {
+			for k, n := range c.Nodes() {
 				_, err := node.Call[sum](c.ctx, n.Node, process, add{By: -1})
 				fails(t, err, segue.ErrHandler, "no street is called caf")
 
-				wantAdd(t, n, process, 1, 0)
+				wantAdd(t, n, process, 1, int64(k+1))
 			}
 		}
 	})

@@ -41,39 +41,56 @@ func (a *tally) add(to string, body *handoff.Body) {
 	a.to[to] += size
 }
 
-// undelivered returns the tally of the outbox and the dead letters of p.
-func (p *process) undelivered() *tally {
-	if p.sent != nil {
-		return p.sent
+func (a *tally) addAll(list []handoff.Outgoing) {
+	for i := range list {
+		a.add(list[i].To, &list[i].Request.Body)
+	}
+}
+
+// undelivered returns the tally of the outbox and the dead letters of p. It is kept in h.tallies until a built-in turn or a record
+// changes those.
+func (h *Host) undelivered(p *process) *tally {
+	if len(p.Outbox())+len(p.DeadLetters()) == 0 {
+		return &tally{}
 	}
 
-	p.sent = &tally{}
-	for i, outbox := 0, p.Outbox(); i < len(outbox); i++ {
-		p.sent.add(outbox[i].To, &outbox[i].Request.Body)
+	if known, ok := h.tallies.Load(p); ok {
+		return known.(*tally)
 	}
+
+	sum := &tally{}
+	sum.addAll(p.Outbox())
 
 	letters, _ := image.DecodeDeadLetters(p.DeadLetters()) // undecodable ones cannot be delivered
 	self := p.Addr.String()
 
 	for i := range letters {
 		d := &letters[i]
-		p.sent.add(d.To, &d.Body)
+		sum.add(d.To, &d.Body)
 
 		if d.To == self { // its own failures have a limit of their own, and must not hold up other receivers
-			p.sent.total -= deadletter.Size(d.To, &d.Body)
+			sum.total -= deadletter.Size(d.To, &d.Body)
 		}
 	}
 
-	return p.sent
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if !p.dropped {
+		h.tallies.Store(p, sum)
+	}
+
+	return sum
 }
 
-// enqueue adds messages to the outbox.
-func (p *process) enqueue(list []handoff.Outgoing) {
-	for i, sum := 0, p.undelivered(); i < len(list); i++ {
-		sum.add(list[i].To, &list[i].Request.Body)
+// enqueue adds messages to the outbox of p.
+func (h *Host) enqueue(p *process, list []handoff.Outgoing) {
+	if known, ok := h.tallies.Load(p); ok {
+		known.(*tally).addAll(list)
 	}
 
 	p.SetOutbox(append(p.Outbox(), list...))
+	h.OutboxReady(p.Addr)
 }
 
 // A stall describes a full queue that a turn has met.
@@ -87,7 +104,7 @@ type stall struct {
 // Queues that wait for each other would do so for ever. Each refusal therefore lists the tags of the processes that it waits for. A
 // process that finds its own tag lets the turns of messages use the whole outbox.
 func (t *Turn) reserve(o *handoff.Outgoing) error {
-	x, waiting := t.ensureExtras(), t.p.undelivered()
+	x, waiting := t.ensureExtras(), t.h.undelivered(t.p)
 	size, own := deadletter.Size(o.To, &o.Request.Body), &x.sending
 
 	if own.to[o.To]+size > maxOutboxBytes-own.total {

@@ -161,7 +161,7 @@ func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.To
 		res.Exists = p.Remains()
 
 		if b.access == Writes {
-			p.sent = nil
+			h.tallies.Delete(p)
 		}
 
 		if b.upkeep && res.Refusal == "" {

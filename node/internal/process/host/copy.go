@@ -46,7 +46,7 @@ type TimerChange struct {
 
 // RunOnCopy runs a handler on the calling goroutine, for a process that the host does not know.
 func (h *Host) RunOnCopy(c *Copy) CopyResult {
-	p := &process{Content: *c.Content, kind: h.kinds[c.Content.Addr.Kind], timers: map[string]*timer{}}
+	p := &process{Content: *c.Content, kind: h.kinds[c.Content.Addr.Kind], timers: map[string]*timer{}, dropped: true}
 	for _, t := range c.Timers {
 		if t.ID != c.Fired || p.periodOf(t.ID) > 0 {
 			p.timers[t.ID] = &timer{index: -1}

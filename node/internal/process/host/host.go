@@ -64,6 +64,7 @@ type Host struct {
 
 	DeadLetters DeadIndex
 	resendable  resendIndex
+	tallies     syncmap.Map // *process -> *tally; see [Host.undelivered]
 
 	queued   atomic.Int64 // bytes in all inbound queues
 	inbounds syncmap.Map  // *process -> *inbound, while its queue is in use
@@ -379,6 +380,7 @@ func (h *Host) dropped(p *process, shard segue.ShardID) {
 func (h *Host) discard(p *process) {
 	p.mu.Lock()
 	p.dropped = true
+	h.tallies.Delete(p)
 	h.DeadLetters.set(p, &p.indexed, nil)
 	h.forgetParked(p)
 

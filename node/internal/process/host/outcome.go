@@ -252,8 +252,7 @@ func (h *Host) applyTurn(t *Turn, e *handoff.Effect) {
 	}
 
 	if len(asks.sent) > 0 {
-		p.enqueue(asks.sent)
-		h.OutboxReady(p.Addr)
+		h.enqueue(p, asks.sent)
 	}
 
 	if asks.fired.timer != nil {

@@ -19,7 +19,6 @@ type process struct {
 
 	kind *kind.Kind      // nil if this release does not define it
 	in   *inbound        // received records and chunks that are not in the content yet
-	sent *tally          // of its outbox and dead letters; nil until a turn sends
 	slot *throttle.Slots // in which its latest turn took a slot, if any
 
 	mu       sync.Mutex // guards the fields below: timers fire from outside
@@ -91,7 +90,8 @@ func (h *Host) loadArrived(p *process) string {
 
 // adopt gives a process the content and the timers of a record.
 func (h *Host) adopt(p *process, r *handoff.Record) {
-	p.Unweighed, p.sent = 0, nil
+	p.Unweighed = 0
+	h.tallies.Delete(p)
 
 	h.images.Open(&p.Content, r)
 	h.notifyOutbox(p)

@@ -265,7 +265,7 @@ func (h *Host) addDeadLetters(p *process, reason string, timers ...handoff.Timer
 		return
 	}
 
-	p.sent = nil
+	h.tallies.Delete(p)
 	p.SetDeadLetters(encoded)
 	h.DeadLetters.set(p, &p.indexed, encoded)
 

@@ -105,11 +105,17 @@ func (u *update) finish(res *handoff.Ran, state []byte) {
 func (u *update) abandon(res *handoff.Ran, err error) {
 	res.Record, res.Failed = handoff.Sealed{}, err.Error()
 	res.Standby = &handoff.Ran{Failed: res.Failed}
-	u.changes = nil
 
-	if u.e.Store && u.e.Mode == handoff.Local && image.Isolate(func() error { u.store(res); return nil }) != nil {
-		res.Unstored = res.Failed
+	if !u.e.Store || u.e.Mode != handoff.Local {
+		return
 	}
+
+	whole, stored := update{h: u.h, p: u.p, e: u.e, ids: u.ids}, handoff.Ran{} // capturing u or res would move them to the heap in every turn
+	if image.Isolate(func() error { whole.store(&stored); return nil }) != nil {
+		stored.Unstored = res.Failed
+	}
+
+	res.Stored, res.Unstored = stored.Stored, stored.Unstored
 }
 
 func (u *update) envelope() image.Envelope {
