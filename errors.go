@@ -52,7 +52,7 @@ var (
 	// handler has met a full queue. The request had no effect. Retry later, or raise the kind's limit.
 	ErrMailboxFull = condition("mailbox_full", "the mailbox of the process is full")
 
-	// ErrBusy is returned when more clients are calling the process than it admits at once. Nothing
+	// ErrBusy is returned when a process has more recent clients or request IDs than it admits. Nothing
 	// was run. Retry later, or raise the kind's limit.
 	ErrBusy = condition("busy", "the process has too many recent clients")
 

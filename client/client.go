@@ -21,8 +21,8 @@ import (
 const (
 	DefaultTimeout        = 30 * time.Second
 	DefaultAttemptTimeout = 10 * time.Second
-	// MaxTimeout keeps retries well within the two minutes for which a process remembers a request ID. A later
-	// retry would run the request again.
+	// MaxTimeout keeps retries well within the time for which any release of Segue remembers a request ID. A later
+	// retry could run the request again.
 	MaxTimeout = time.Minute
 )
 

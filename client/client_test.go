@@ -123,6 +123,7 @@ func TestErrorsKeepTheirIdentity(t *testing.T) {
 			segue.ErrBadRequest:     errOf(deposit.CallOnce(ctx, c, "two\nlines", "a", amount{1})),
 			segue.ErrNotYetServed:   errOf(client.Method[amount, amount]{Kind: "account", Name: "typo"}.Call(ctx, c, "a", amount{1})),
 			segue.ErrOutcomeUnknown: errOf(client.Method[amount, amountV2](deposit).Call(ctx, c, "a", amount{1})),
+			segue.ErrApplied:        errOf(client.Method[amount, amountV2](deposit).Call(ctx, c, "b", amount{1})),
 			nil:                     errOf(client.Method[amount, struct{}](deposit).Call(ctx, c, "a", amount{1})),
 		} {
 			if !errors.Is(err, want) || errors.Is(err, segue.ErrDeadline) {

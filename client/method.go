@@ -33,7 +33,7 @@ func (m Method[M, R]) Call(ctx context.Context, c *Client, key string, message M
 }
 
 // CallOnce is [Method.Call] with an idempotency key of 1 to 128 printable ASCII characters
-// without spaces. Repeating it within two minutes returns the first outcome.
+// without spaces. Repeating it within ten minutes returns the first outcome.
 func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, message M) (R, error) {
 	to := segue.Address{Kind: m.Kind, Key: key}
 	fail := func(err error) (R, error) { return *new(R), fmt.Errorf("call %s on %q: %w", m.Name, to, err) }
@@ -54,7 +54,7 @@ func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, m
 
 	reply, err := decodeReply[R](body)
 	if err != nil {
-		return fail(fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err))
+		return fail(fmt.Errorf("%w: %w%.0w", segue.ErrOutcomeUnknown, err, segue.ErrApplied)) // for a query too, which m cannot tell
 	}
 
 	return reply, nil

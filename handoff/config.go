@@ -125,8 +125,6 @@ type Config struct {
 type Trace struct {
 	// Turned reports a turn's duration, from dispatch to outcome, and its error code or "".
 	Turned func(d time.Duration, code segue.Code)
-	// Evicted reports that a process forgot request IDs before [Retention] had passed.
-	Evicted func(e IDEviction)
 	// Flipped reports that a process is active on the target, d after it was frozen here.
 	Flipped func(d time.Duration, bytes int)
 	// Paced reports that an outgoing session applied a pacing rule.

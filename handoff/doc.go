@@ -2,7 +2,7 @@
 // calling them.
 //
 // Unsupported: any release may change this package, except for what node.Config.Trace needs. That is [Trace] with
-// [FrameKind], [IDEviction], [Peer], [Progress], [Role], [Rule] and [Session], and the constants of these types.
+// [FrameKind], [Peer], [Progress], [Role], [Rule] and [Session], and the constants of these types.
 //
 // A handoff swaps the roles of two nodes. The source cuts over one process at a time: it sends the state, and from
 // then on the target executes calls while the source stores each result before replying. A cutover waits for no

@@ -200,7 +200,7 @@ func (d *Driver) newReplica(shard segue.ShardID) *Replica {
 	r := protocol.NewReplica(protocol.ReplicaConfig{
 		Shard: shard, Self: d.cfg.Self, Limits: d.cfg.Limits, StartEmpty: d.cfg.StartEmpty,
 		Retell: d.cfg.Retell, Changed: d.cfg.Changed, Turned: d.cfg.Trace.Turned, Apart: uint32(shard) >= d.cfg.Shards,
-		Announces: d.cfg.Announce != nil && uint32(shard) < d.cfg.Shards, Free: FreeRecord, Evicted: d.cfg.Trace.Evicted,
+		Announces: d.cfg.Announce != nil && uint32(shard) < d.cfg.Shards, Free: FreeRecord,
 		Delegated: d.cfg.Delegated, Storage: d.cfg.Storage, Unpack: unpack, Outboxes: d.cfg.Outboxes, IdleTime: d.cfg.IdleTime,
 		Surrender: d.cfg.Surrender,
 	})

@@ -84,9 +84,6 @@ const (
 // A Frame is one message of a session about one shard. See [frame.Frame].
 type Frame = frame.Frame
 
-// An IDEviction reports request IDs that were forgotten before [Retention] had passed. See [record.IDEviction].
-type IDEviction = record.IDEviction
-
 // A Kept is a checkpointed process. See [protocol.Kept].
 type Kept = protocol.Kept
 
@@ -138,6 +135,9 @@ type StuckTurn = protocol.StuckTurn
 // Retention is the minimum time for which a completed request is remembered, and the age
 // beyond which an unknown request is rejected.
 const Retention = record.Retention
+
+// IDRetention is the minimum time for which the request ID of a caller is remembered.
+const IDRetention = record.IDRetention
 
 // Limits bound the memory that one process uses for its clients. See [record.Limits].
 type Limits = record.Limits

@@ -36,10 +36,9 @@ func Call[R any](ctx context.Context, n *Node, address string, message any) (R, 
 // once, through any node, and duplicates get the first call's reply. An ID that is reused for a different message
 // fails with [segue.ErrBadRequest].
 //
-// An ID is remembered for two minutes of the process's uptime, or until 500,000 newer IDs
-// arrive. Its reply is evicted after 1,024 newer ones, or once the replies exceed 256 KiB (see
-// [Limits]). A retry then does not run. It fails with [segue.ErrTooLarge], unless the
-// reply was empty or an error.
+// An ID is remembered for ten minutes of the process's uptime, and the newest 64 for a day. Its reply is evicted after
+// those ten minutes, after 1,024 newer ones, or once the replies exceed 256 KiB (see [Limits]). A retry then does not
+// run. It fails with [segue.ErrTooLarge] and [segue.ErrApplied], unless the reply was empty or an error.
 //
 // The gateway's Segue-Request-Id header is the same ID. Each ID costs the process some memory,
 // so prefer Call if you do not retry.

@@ -138,12 +138,12 @@ func callOutcomes(t *testing.T, c *nodes) {
 	_, err = node.Call[text](ctx, n, "page/1", text{strings.Repeat("x", 9<<20)})
 	fails(t, err, segue.ErrTooLarge, `message "write"`)
 
-	_, err = node.Ask[text](ctx, n, "page/1", "print", size{2000})
-	fails(t, err, segue.ErrTooLarge, "at most 1024 can be cached for retries", "raise the kind's limit")
+	_, err = node.Ask[text](ctx, n, "page/1", "print", size{9 << 20})
+	fails(t, err, segue.ErrTooLarge, "8388608")
 
-	got, err = node.Ask[text](ctx, n, "page/1", "show", size{2000})
+	got, err = node.Ask[text](ctx, n, "page/1", "print", size{2000})
 	if err != nil || len(got.Text) != 2000 {
-		t.Errorf("the same as a query = %d bytes, %v, want 2000", len(got.Text), err)
+		t.Errorf("a reply above LaneReplies = %d bytes, %v, want 2000", len(got.Text), err)
 	}
 
 	_, err = node.Ask[size](ctx, n, "page/1", "plan", size{node.MaxTimers + 1})

@@ -15,7 +15,7 @@ import (
 // Rest makes a node forget what it does after some minutes without a call.
 func Rest(n *Node) {
 	for i := range n.cluster.Shards() {
-		n.core.Lifecycle.Driver().Inspect(segue.ShardID(i), func(r *handoff.Replica) { r.Sweep(n.cfg.Clock() + int64(handoff.Retention)) })
+		n.core.Lifecycle.Driver().Inspect(segue.ShardID(i), func(r *handoff.Replica) { r.Sweep(n.cfg.Clock() + int64(handoff.IDRetention)) })
 	}
 
 	n.calls.Router.Sessions.Sweep(time.Now().Add(router.SessionIdle + time.Second))

@@ -4,15 +4,24 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
-	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
 )
+
+func succeeds(tb testing.TB, err error) {
+	tb.Helper()
+
+	if err != nil {
+		tb.Errorf("the error is %v, want none", err)
+	}
+}
 
 func TestRetryOnABusyProcess(t *testing.T) {
 	t.Parallel()
@@ -75,20 +84,81 @@ func TestNewMirrorGetsRequestIDs(t *testing.T) {
 	})
 }
 
-func TestShrinkingWindowIsReported(t *testing.T) {
+func TestTooManyRequestIDsAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newNodes(t, node.Config{Kinds: []node.Kind{walletKind(node.WithLimits(handoff.Limits{Once: 1, OnceIDs: 1}))}}).Node(0)
+		n := newNodes(t, node.Config{Kinds: []node.Kind{depositKind(node.WithLimits(handoff.Limits{Once: 1, OnceIDs: 10}))}}).Node(0)
+		pay := func(id int) error {
+			_, err := node.CallOnce[struct{}](t.Context(), n.Node, strconv.Itoa(id), "counter/a", silentDeposit{By: 1})
 
-		for i := range 300 {
-			if _, err := node.CallOnce[struct{}](t.Context(), n.Node, strconv.Itoa(i), "wallet/a", spend{}); err != nil {
-				t.Fatal(err)
-			}
+			return err
 		}
 
-		const want = "\nsegue_request_ids_evicted_total 256\n"
-		if _, text := n.Probe(t.Context(), "/metrics"); !strings.Contains(text, want) {
-			t.Errorf("the metrics lack %q", want)
+		for id := range 6 {
+			succeeds(t, pay(id))
 		}
+
+		fails(t, pay(6), segue.ErrBusy, "OnceIDs")
+		succeeds(t, pay(0))
+		time.Sleep(3 * time.Minute)
+		succeeds(t, pay(6))
+		wantSum(t, n, "counter/a", 7)
 	})
+}
+
+func TestLateRetriesDoNotRunAgain(t *testing.T) {
+	t.Parallel()
+
+	for name, passivateAfter := range map[string]time.Duration{"in memory": 0, "passive": 5 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				const writes = 100
+
+				c := seguetest.New(t)
+				cfg := node.Config{Release: "1.0.0", Shards: 1, Kinds: []node.Kind{depositKind()}, PassivateAfter: passivateAfter}
+				n := c.Start(cfg)
+				pay := func(id, by int) (int64, error) {
+					slip, err := node.CallOnce[depositSlip](t.Context(), n.Node, strconv.Itoa(id), "counter/a", deposit{By: by})
+
+					return slip.N, err
+				}
+				payAll := func() {
+					for id := range writes {
+						if got, err := pay(id, 1); err != nil || got != int64(id+1) {
+							t.Fatalf("request %d = %d, %v, want %d", id, got, err, id+1)
+						}
+					}
+				}
+
+				payAll()
+				c.Advance(9 * time.Minute)
+				payAll()
+				c.Advance(handoff.IDRetention + time.Minute)
+
+				if passivateAfter > 0 { // keep the process in memory until a sweep finds that its fetched table has aged
+					for range 35 {
+						_, _ = pay(writes-1, 1)
+						_, _ = node.Call[depositSlip](t.Context(), n.Node, "counter/a", deposit{})
+
+						c.Advance(time.Second)
+					}
+				}
+
+				former := n
+				n = c.Start(cfg)
+				succeeds(t, c.Stop(former))
+
+				_, err := pay(writes-1, 1)
+				fails(t, err, segue.ErrApplied)
+
+				_, err = pay(writes-1, 2)
+				fails(t, err, segue.ErrBadRequest, "different content")
+
+				if got, err := pay(writes, 1); err != nil || got != writes+1 {
+					t.Errorf("a new request = %d, %v, want %d", got, err, writes+1)
+				}
+			})
+		})
+	}
 }

@@ -143,15 +143,16 @@ func Alias(name string) KindOption {
 //
 //   - Lanes is the number of callers without a request ID that may have been active within the last second. Further
 //     ones wait. Default 256.
-//   - LaneReplies is the size of their cached replies, and so of the largest one. Default 64 KiB.
+//   - LaneReplies is the size of their cached replies, besides the newest larger one. Default 64 KiB.
 //
 // It also remembers the request IDs of [Handle.CallOnce] and of the gateway:
 //
 //   - Once is the number of IDs that are remembered with their replies. Default 1,024.
-//   - OnceReplies is the size of those replies, and so of the largest one. Default 256 KiB.
-//   - OnceIDs is the number of older IDs that are remembered without replies, at about 24 bytes each. Default 500,000.
+//   - OnceReplies is the size of those replies, besides the newest larger one. Default 256 KiB.
+//   - OnceIDs is the number of older IDs that are remembered without replies, at about 24 bytes each. Above half of it,
+//     new IDs are throttled with [segue.ErrBusy]. Default 5,000,000, which sustains about 3,800 IDs a second.
 //
-// Replies to queries are not cached, so these sizes do not limit them.
+// These sizes do not limit a reply, which may have 8 MiB.
 type Limits = handoff.Limits
 
 // WithLimits sets the [Limits] of each process's mailbox and reply cache:

@@ -82,8 +82,8 @@ func (e *evolution) needsHandler() bool {
 }
 
 // Append adds a copy of an event to the handler's state. Followers receive it once the turn is
-// acknowledged. Like any change of the state, it stays if the handler returns an error, and is
-// deleted by [Turn.End].
+// acknowledged. Like any change of the state, it is undone if the turn fails. It
+// outlives [Turn.End] just long enough for connected followers.
 //
 // It fails in a query, and for an event that cannot be encoded or exceeds 256 KiB.
 func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {

@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/node/internal/core/metrics"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 )
 
@@ -127,8 +126,6 @@ func (n *Node) sessionSpans(s handoff.Session, shards []segue.ShardID) func(hand
 // trace combines the application's handoff hooks with metrics and spans.
 func (n *Node) trace() handoff.Trace {
 	trace := n.core.Metrics.Trace(n.cfg.Trace)
-	trace.Evicted = metrics.NewIDWindow(n.log, n.cfg.Clock, n.core.Metrics.Registry).Trace(n.cfg.Trace.Evicted)
-
 	if n.cfg.Tracer != nil && trace.Session == nil {
 		trace.Session = n.sessionSpans
 	}

@@ -177,12 +177,6 @@ groups:
         annotations:
           summary: Failed timers or messages are waiting to be retried or discarded.
           action: "segue dead-letters"
-      - alert: SegueRequestIDsEvicted
-        expr: sum(increase(segue_request_ids_evicted_total[10m])) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: A process remembers request IDs for less than two minutes, so a late retry may run twice.
-          action: "The log names the process and the remedy; search for 'deduplication window shrank'"
       - alert: SegueQuarantined
         expr: max(segue_quarantined_processes) > 0
         for: 1h

@@ -12,7 +12,8 @@ import (
 // Limits bound each encoded or decoded value of a kind, in every version. Zero fields use
 // their defaults.
 //
-// A node applies them to messages and replies. State has the limits of [Kind.ForTransfer].
+// A node applies the defaults to the messages of clients. States, and the messages, replies and events of Go code, have the
+// limits of [Kind.ForTransfer].
 type Limits struct {
 	// Bytes is the size of an encoded value. Default 8 MiB.
 	Bytes int

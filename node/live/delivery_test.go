@@ -20,6 +20,19 @@ func TestADepartureEvictsAnotherMember(t *testing.T) {
 	})
 }
 
+func TestPagesGetTheLastEvent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.say("lobby", line{Text: "hi"})
+
+		bob := s.open("bob").send("follow", theChat)
+		bob.expect("hi")
+		s.say("lobby", line{Text: "bye"})
+		bob.expect("bye", "not_found")
+	})
+}
+
 // A browser closes a socket on invalid UTF-8, and would meet the same event after each reconnect.
 func TestPagesGetOnlyValidUTF8(t *testing.T) {
 	t.Parallel()

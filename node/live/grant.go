@@ -103,7 +103,7 @@ func (g *grant) fill(q *router.Request, f *frame, pool *membudget.Pool) error {
 	if g.in != nil {
 		var err error
 
-		message, err = g.in.DecodeJSONFrom(f.Message, g.messageVersion)
+		message, err = g.in.DecodeInput(f.Message, g.messageVersion)
 		if err != nil {
 			return invalid(fmt.Errorf("message %q: %w", f.Name, codec.BadRequest(err)))
 		}

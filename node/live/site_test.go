@@ -111,6 +111,8 @@ func rooms() node.Kind {
 				panic(secret)
 			case "slow":
 				time.Sleep(2 * time.Second)
+			case "bye":
+				t.End()
 			}
 
 			r.Said++

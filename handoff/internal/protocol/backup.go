@@ -68,7 +68,7 @@ func (r *Replica) adoptIDs(p *process, t record.Table) {
 
 	for _, e := range t.Entries() {
 		e.Ver = p.ver
-		r.evicted(p, p.table.Put(e, r.cfg.Limits(p.addr.Kind)))
+		p.table.Put(e, r.cfg.Limits(p.addr.Kind))
 	}
 }
 

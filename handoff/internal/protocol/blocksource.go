@@ -26,9 +26,10 @@ func (r *Replica) Packs() bool {
 }
 
 // packable reports whether p may join a block: it is idle and has not been sent yet. In a swap, the mirror must
-// also have confirmed its current version.
+// also have confirmed its current version. A large cached reply could make the block exceed its frame.
 func (r *Replica) packable(p *process) bool {
-	return !p.pinned(packingPins) && !p.paired && r.fits(p) && (!r.swaps() || (p.ver > 0 && r.confirmed(p, p.ver)))
+	return !p.pinned(packingPins) && !p.paired && r.fits(p) && p.table.Size() <= record.MaxSpare &&
+		(!r.swaps() || (p.ver > 0 && r.confirmed(p, p.ver)))
 }
 
 // Pack starts a block of processes of one kind, if any of them is idle. For each process that is left out, an

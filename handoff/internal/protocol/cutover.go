@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"math"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
@@ -55,6 +57,19 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		Kind: EffectFreeze, Process: p.addr, Turn: p.turn, Ver: p.ver, Table: p.table.Entries(), Exists: p.exists, Lost: p.lost,
 		Unread: r.view.Unread, Session: r.session.ID,
 	})
+}
+
+// Linger has the effect of [Ran].Lingers during a turn that ends a process. It reports false if the process already delays its
+// cutover, which one that ends repeatedly could otherwise do forever.
+func (r *Replica) Linger(addr segue.Address) bool {
+	p := r.procs[addr]
+	if p == nil || p.lingering > math.MaxInt8 || (p.lingering > 0 && p.wantCutover) {
+		return false
+	}
+
+	p.lingering++
+
+	return true
 }
 
 // Released reports that the host has finished cleaning up after a process that ended, so its cutover may proceed.

@@ -88,6 +88,7 @@ type Effect struct {
 	Request *record.Request // run; owned by the host until it reports
 	Timer   string          // run: the timer that fired, instead of Request
 	Expires int64           // run: when the caller stops waiting, 0 for never
+	Issued  int64           // run: the request began at this time or earlier
 	Mode    Mode            // run: the mode of the process
 	Seal    bool            // run: if the turn is numbered, encode a record afterwards, for the source or the mirror
 	Link    segue.SessionID // run: the session whose stream carries that record

@@ -31,15 +31,15 @@ func TestHalfAMillionIDsSurviveACheckpoint(t *testing.T) {
 	})
 
 	table := opened
-	table.Expire(int64(time.Hour+time.Minute-1), record.Proof{At: record.ProvesAll})
+	table.Expire(int64(time.Hour-time.Minute+record.IDRetention-1), record.Proof{At: record.ProvesAll})
 
 	if got := knownIDs(&table, ids+10_000); got != ids {
 		t.Errorf("%d IDs are known just before they expire, want %d", got, ids)
 	}
 
-	table.Expire(int64(time.Hour+time.Minute), record.Proof{At: record.ProvesAll})
+	table.Expire(int64(time.Hour-time.Minute+record.IDRetention), record.Proof{At: record.ProvesAll})
 	if table.Log() != nil {
-		t.Errorf("%d IDs are left after two minutes", table.Log().Len())
+		t.Errorf("%d IDs are left after their retention", table.Log().Len())
 	}
 }
 
@@ -78,7 +78,7 @@ func TestIDsAreCopiedBeforeThePause(t *testing.T) {
 				t.Errorf("the target knows %d of %d IDs", known, ids)
 			}
 
-			got.Expire(p.at.Now+int64(record.Retention)-2, record.Proof{At: record.ProvesAll})
+			got.Expire(p.at.Now+int64(record.IDRetention)-2, record.Proof{At: record.ProvesAll})
 
 			if l := got.Log(); l == nil || l.Len() != x.table.Log().Len() {
 				t.Error("logged IDs expire early by the target's clock")

@@ -133,12 +133,7 @@ func (r *Replica) readCondition(p *process, in *incoming, now int64) (undelivere
 // passive.
 func (p *process) endPassive(stored record.Table, l *record.Limits) {
 	if p.disk&remembers != 0 {
-		since := p.table.Entries()
-		p.table = stored
-
-		for _, e := range since {
-			p.table.Put(e, l)
-		}
+		p.table.Resume(stored, l)
 	}
 
 	p.disk &^= passive | remembers
@@ -175,6 +170,7 @@ func (r *Replica) expand(addr segue.Address, e inactive) *process {
 
 		if r.needsTable(addr, e.passiveEntry) {
 			in.disk |= remembers
+			in.table.Suspend(time.Duration(r.passive.now - e.since()))
 		}
 	}
 

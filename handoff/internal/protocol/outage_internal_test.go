@@ -58,8 +58,9 @@ func TestOutagesDoNotCount(t *testing.T) {
 		t.Errorf("after an outage, a request of a lane that came again does %d, want %d: it says how old it is", got, EffectRefuse)
 	}
 
-	at.Now += int64(time.Minute)
+	at.Now += int64(record.LateRetention)
 	r.ExtendRetention(at)
+	r.Sweep(at.Now) // makes it a late ID
 	r.Sweep(at.Now)
 
 	if got := ask(once(1), 0); got != EffectRun {

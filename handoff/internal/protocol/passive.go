@@ -149,9 +149,9 @@ func (r *Replica) dormant(p *process) bool {
 
 // keepPassive records p as passive. The caller removes its entry.
 func (r *Replica) keepPassive(p *process) {
-	e := passiveEntry{ver: p.ver, chained: p.disk&chained != 0}
+	e := passiveEntry{ver: p.ver, chained: p.disk&chained != 0, ids: p.table.HasRequestIDs() || p.disk&remembers != 0}
 	if p.pinned(pinReplies|pinIDLog) || p.disk&remembers != 0 {
-		e.expires = uint32(max(r.passive.now+int64(record.Retention), 0)/int64(time.Second)) + 1
+		e.expires = uint32(max(r.passive.now+e.retention(), 0)/int64(time.Second)) + 1
 	}
 
 	r.passive.messages = r.passive.messages || p.table.HasMessages()
@@ -362,7 +362,7 @@ func (r *Replica) needsTable(addr segue.Address, e passiveEntry) bool {
 		return e.expires != 0
 	}
 
-	passivated, p := expires-int64(record.Retention)+r.outage, record.ProofFor(r.outboxes(), addr)
+	passivated, p := e.since()+r.outage, record.ProofFor(r.outboxes(), addr)
 
 	return r.passive.messages && (p.At <= passivated || len(p.Pending) > 0)
 }

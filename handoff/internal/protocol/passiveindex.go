@@ -5,8 +5,10 @@ import (
 	"hash/maphash"
 	"math/bits"
 	"strings"
+	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/shard/coverage"
 )
 
@@ -19,7 +21,20 @@ type passiveEntry struct {
 	ver     uint64
 	expires uint32 // when the stored reply table expires, in seconds on the clock of passivation.now; 0 if it is empty
 	chained bool
+	ids     bool // the table may hold request IDs
 }
+
+// retention returns how long the stored reply table is needed.
+func (e passiveEntry) retention() int64 {
+	if e.ids {
+		return int64(record.LateRetention)
+	}
+
+	return int64(record.Retention)
+}
+
+// since returns when the process was passivated, on the clock of passivation.now.
+func (e passiveEntry) since() int64 { return int64(e.expires)*int64(time.Second) - e.retention() }
 
 // packedEntries is a hash table with linear probing over rows of variable length. A row is a byte
 // of flags, the key with its length, the version and the expiry. A deleted row keeps its slot
@@ -37,6 +52,7 @@ type packedEntries struct {
 const (
 	rowDeleted = 1 << iota
 	rowChained
+	rowIDs
 )
 
 // Get returns the entry of a process, and whether there is one.
@@ -175,6 +191,10 @@ func appendRow(rows []byte, key string, e passiveEntry) []byte {
 		flags = rowChained
 	}
 
+	if e.ids {
+		flags |= rowIDs
+	}
+
 	rows = append(binary.AppendUvarint(append(rows, flags), uint64(len(key))), key...)
 
 	return binary.AppendUvarint(binary.AppendUvarint(rows, e.ver), uint64(e.expires))
@@ -193,5 +213,5 @@ func decodeRow(rows []byte) (key []byte, e passiveEntry, size int) {
 	ver, n := binary.Uvarint(rows[size:])
 	expires, m := binary.Uvarint(rows[size+n:])
 
-	return key, passiveEntry{ver: ver, expires: uint32(expires), chained: rows[0]&rowChained != 0}, size + n + m
+	return key, passiveEntry{ver: ver, expires: uint32(expires), chained: rows[0]&rowChained != 0, ids: rows[0]&rowIDs != 0}, size + n + m
 }

@@ -143,10 +143,3 @@ func (t *target) attachIDs(f *frame.Frame, now int64) {
 		delete(t.ids, f.Process)
 	}
 }
-
-func (r *Replica) evicted(p *process, e record.IDEviction) {
-	if e.IDs > 0 && r.cfg.Evicted != nil {
-		e.Process = p.addr
-		r.cfg.Evicted(e)
-	}
-}

@@ -47,9 +47,6 @@ type ReplicaConfig struct {
 	// Turned receives each turn's duration and its error code or "". It may be nil.
 	Turned func(d time.Duration, code segue.Code)
 
-	// Evicted is called when a process forgets request IDs before they expire. It may be nil.
-	Evicted func(e record.IDEviction)
-
 	// Apart is set if the replica holds one quarantined process. The host keeps that process with its home shard.
 	Apart bool
 
@@ -363,7 +360,7 @@ func (r *Replica) dropAll(out *Effects) {
 // keep retrying until they are answered.
 func (r *Replica) ExtendRetention(at Moment) {
 	if d := at.Outage - r.outage; d > 0 {
-		r.outage = at.Outage
+		r.outage, r.passive.now = at.Outage, r.passive.now-d
 		r.expandAll(formPacked)
 
 		for _, p := range r.procs {

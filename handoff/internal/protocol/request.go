@@ -264,7 +264,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 
 		reply := e.Reply
 		if reply.Code == segue.ErrTooLarge.Code() && reply.Detail == "" {
-			reply.Detail = p.addr.String() + ": the request already ran, but its reply was evicted from the reply cache by later ones"
+			reply.Detail = p.addr.String() + ": the request already ran, but its reply was evicted from the reply cache"
 		}
 
 		r.deliver(p, heldReply{call: c, reply: reply, ver: e.Ver}, at, out)
@@ -273,7 +273,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	case record.AdmitGap:
 		c.refuse(segue.ErrRetry.Code(), fmt.Sprintf("request %d arrived before an earlier one from the same client", c.req.N), out)
 	case record.AdmitBusy:
-		c.refuse(segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients", p.addr), out)
+		c.refuse(segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients or request IDs; see Limits.Lanes and OnceIDs", p.addr), out)
 	case record.AdmitUnknown:
 		c.refuse(segue.ErrOutcomeUnknown.Code(), "the request is older than the reply cache", out)
 	}

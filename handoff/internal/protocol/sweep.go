@@ -24,7 +24,10 @@ func (r *Replica) Sweep(now int64) {
 			continue
 		}
 
-		p.table.Expire(now, record.ProofFor(outboxes, addr))
+		proof := record.ProofFor(outboxes, addr)
+		proof.Ended = !p.exists
+
+		p.table.Expire(now, proof)
 		r.remembersMessages = r.remembersMessages || p.table.HasMessages()
 		r.collect(p)
 		r.refetch(p)

@@ -76,7 +76,7 @@ func (r *Replica) postpone(p *process, out *Effects) bool {
 
 // run gives the host a turn.
 func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
-	store := r.durability(p) != Volatile
+	store, queued := r.durability(p) != Volatile, c.began
 
 	r.begin(p, workTurn)
 	r.index.beginTurn(p)
@@ -86,7 +86,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
 		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.Unlogged() && !p.paired, Standby: r.standbyFor(p, c),
-		Expires: c.deadline(), Store: store, Whole: c.whole,
+		Issued: cmp.Or(queued, at.Now) - c.req.Age, Expires: c.deadline(), Store: store, Whole: c.whole,
 		Link: r.linkOf(p), Lost: p.lost || (!p.exists && p.ver == 0 && r.lossy()),
 	})
 }
@@ -195,7 +195,7 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 	// A service's error text can have any length, and is sent to other nodes and cached.
 	res.Detail = frame.Clip(res.Detail)
 	if res.Reply.Detail != "" {
-		res.Reply.Detail = wire.Clip(res.Reply.Detail, max(r.cfg.Limits(addr.Kind).Reply(&c.req), frame.MaxText))
+		res.Reply.Detail = wire.Clip(res.Reply.Detail, max(r.cfg.Limits(addr.Kind).LaneReplies, frame.MaxText))
 	}
 
 	if c.timer == SaveTimer && res.Refusal != "" {
@@ -257,7 +257,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 
 		e := record.Entry{Client: c.req.Client, N: c.req.N, Ver: p.ver, At: at.Now, Reply: res.Reply}
 		e.Reply.Body.Value = nil // the bytes are enough for a retry
-		r.evicted(p, p.table.Put(e, r.cfg.Limits(p.addr.Kind)))
+		p.table.Put(e, r.cfg.Limits(p.addr.Kind))
 	}
 
 	if r.cfg.Storage != nil && c.numbered() {

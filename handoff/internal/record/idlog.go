@@ -44,6 +44,7 @@ type IDLog struct {
 type idBlock struct {
 	at       int64 // when its newest request ran
 	messages bool  // some of the IDs may belong to messages between processes
+	calls    bool  // some may be the request IDs of callers
 	ids      [idsABlock]ClientID
 	back     [idsABlock]uint32 // distance to the next ID of the chain, 0 for none
 }
@@ -64,8 +65,8 @@ func (l *IDLog) head(id *ClientID) *int64 {
 	return &l.heads[maphash.Bytes(l.seed, id[1:])%uint64(len(l.heads))]
 }
 
-// remember logs an evicted entry.
-func (l *IDLog) remember(e *Entry) {
+// logged returns the ID of e with its outcome.
+func (e *Entry) logged() ClientID {
 	id := e.Client
 
 	switch {
@@ -77,11 +78,16 @@ func (l *IDLog) remember(e *Entry) {
 		id[0] = loggedReply
 	}
 
-	l.ver = max(l.ver, e.Ver)
-	l.add(id, e.At)
+	return id
 }
 
-func (l *IDLog) add(id ClientID, at int64) {
+// remember logs an evicted entry.
+func (l *IDLog) remember(e *Entry) {
+	l.ver = max(l.ver, e.Ver)
+	l.add(e.logged(), e.At, e.call())
+}
+
+func (l *IDLog) add(id ClientID, at int64, call bool) {
 	if l.Len() == len(l.blocks)*idsABlock {
 		l.blocks = append(l.blocks, &idBlock{at: at})
 	}
@@ -95,7 +101,7 @@ func (l *IDLog) add(id ClientID, at int64) {
 
 	b, i := l.locate(l.end)
 	b.ids[i], b.at = id, max(b.at, at)
-	b.messages = b.messages || id[0] != loggedReply
+	b.messages, b.calls = b.messages || id[0] != loggedReply, b.calls || call
 	l.index(l.end)
 	l.end++
 }
@@ -144,26 +150,20 @@ func loggedOutcome(outcome byte, r *Request) Reply {
 	return Reply{Code: segue.ErrTooLarge.Code()}
 }
 
-// trim drops expired blocks, and then the oldest ones for as long as at least keep IDs remain. It reports the IDs
-// that it dropped unexpired. A block with IDs of messages between processes expires only if it predates proven,
-// the time before which messages are known not to be resent.
-func (l *IDLog) trim(now int64, keep int, proven int64) (early IDEviction) {
+// trim drops expired blocks, and then the oldest ones for as long as at least keep IDs remain. A block with IDs
+// of messages between processes expires only if it predates proven, the time before which messages are known not to be resent.
+func (l *IDLog) trim(now int64, keep int, proven int64) {
 	for len(l.blocks) > 0 {
 		b, n := l.blocks[0], min(l.Len(), idsABlock)
 
-		if age := time.Duration(now - b.at); age < Retention || (b.messages && b.at >= proven) {
-			if l.Len()-n < keep {
-				break
-			}
-
-			early = IDEviction{IDs: early.IDs + n, Window: age}
+		age := time.Duration(now - b.at)
+		if needed := age < Retention || (b.calls && age < IDRetention) || (b.messages && b.at >= proven); needed && l.Len()-n < keep {
+			return
 		}
 
 		l.blocks[0] = nil
 		l.blocks, l.first = l.blocks[1:], l.first+int64(n)
 	}
-
-	return early
 }
 
 // shift moves all timestamps by d, but not beyond now.
@@ -215,7 +215,7 @@ func (l *IDLog) Decode(b []byte, now int64) error {
 		}
 
 		for b = b[idRunHead:]; n > 0; n, b = n-1, b[idSize:] {
-			l.add(ClientID(b), at)
+			l.add(ClientID(b), at, true) // the encoding does not tell calls from messages
 		}
 	}
 
@@ -235,14 +235,6 @@ const (
 	IDsAtCutover  = 512  // may be left to send during the pause
 	spareIDChunks = 4    // chunks allowed beyond twice the log's initial size, for IDs logged during the copy
 )
-
-// An IDEviction reports request IDs that were forgotten before [Retention] had passed, because the process exceeded
-// [Limits].OnceIDs. A retry of one of those requests runs again.
-type IDEviction struct {
-	Process segue.Address
-	IDs     int           // how many
-	Window  time.Duration // younger IDs are still remembered
-}
 
 // An idCursor is the progress of the copy of one log.
 type idCursor struct {

@@ -15,10 +15,13 @@ const (
 	laneOrigin = 9
 )
 
-// room reports whether the reply table can take a new client. A one-off request ID always fits, because it can
-// evict an older one.
+// room reports whether the reply table can take a new client.
 func (t *Table) room(c ClientID, now int64, l *Limits) bool {
-	if c.Once() || int(t.lanes.clients) < l.Lanes {
+	if c.Once() {
+		return t.roomForID(now, l)
+	}
+
+	if int(t.lanes.clients) < l.Lanes {
 		return true
 	}
 

@@ -24,6 +24,7 @@ type Outboxes struct {
 type Proof struct {
 	At      int64
 	Pending []ClientID
+	Ended   bool // the receiver has no state, so it keeps no late IDs
 }
 
 // The extremes of [Proof].At.
@@ -33,7 +34,9 @@ const (
 )
 
 // ProofFor returns the part of o that concerns one receiver.
-func ProofFor(o *Outboxes, receiver segue.Address) Proof { return Proof{o.At, o.Pending[receiver]} }
+func ProofFor(o *Outboxes, receiver segue.Address) Proof {
+	return Proof{At: o.At, Pending: o.Pending[receiver]}
+}
 
 // message reports whether e may belong to a message between processes, whose reply has no body.
 func (e *Entry) message() bool {
@@ -42,7 +45,7 @@ func (e *Entry) message() bool {
 
 // releases reports whether e may be forgotten.
 func (p Proof) releases(e *Entry, now int64) bool {
-	return now-e.At >= int64(Retention) && (!e.message() || (e.At < p.At && !slices.Contains(p.Pending, e.Client)))
+	return now-e.At >= int64(e.retention()) && (!e.message() || (e.At < p.At && !slices.Contains(p.Pending, e.Client)))
 }
 
 // renew appends the IDs of pending messages to the log again once they are halfway to expiry. The log drops its

@@ -10,9 +10,15 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Retention is the minimum time for which a completed request is remembered, and the age
-// beyond which an unknown request is rejected.
-const Retention = 2 * time.Minute
+// The times for which completed requests are remembered.
+const (
+	// Retention is the minimum for any request, and the age beyond which an unknown request is rejected.
+	Retention = 2 * time.Minute
+	// IDRetention is the minimum for a caller's request ID. It covers all attempts of the default retry policy.
+	IDRetention = 10 * time.Minute
+	// LateRetention is the minimum for the newest of those IDs, while their process exists.
+	LateRetention = 24 * time.Hour
+)
 
 // Limits bound the memory that one process uses for its clients. A zero field selects the
 // default named in its comment.
@@ -20,10 +26,10 @@ type Limits struct {
 	Mailbox      int // requests queued for one process. Default 1024
 	MailboxBytes int // bytes of their bodies. Default 8 MiB
 	Lanes        int // clients active within the last second, other than request IDs. Default 256
-	LaneReplies  int // bytes of their replies. Default 64 KiB
+	LaneReplies  int // bytes of their replies, besides the newest larger one. Default 64 KiB
 	Once         int // request IDs remembered with their replies. Default 1024
-	OnceReplies  int // bytes of their replies. Default 256 KiB
-	OnceIDs      int // older request IDs remembered without replies, at about 24 bytes each. Default 500,000
+	OnceReplies  int // bytes of their replies, besides the newest larger one. Default 256 KiB
+	OnceIDs      int // older request IDs remembered without replies, at about 24 bytes each. Default 5,000,000
 }
 
 // WithDefaults fills the zero fields.
@@ -36,24 +42,9 @@ func (l Limits) WithDefaults() Limits {
 	l.LaneReplies = cmp.Or(l.LaneReplies, 64<<10)
 	l.Once = cmp.Or(l.Once, 1024)
 	l.OnceReplies = cmp.Or(l.OnceReplies, 256<<10)
-	l.OnceIDs = cmp.Or(l.OnceIDs, 500_000)
+	l.OnceIDs = cmp.Or(l.OnceIDs, 5_000_000)
 
 	return l
-}
-
-// Reply returns the size of the largest reply to r that can be cached, in bytes: the whole budget for r's type of
-// client. Replies to queries are not cached, and have no such limit.
-//
-// Unsupported: only Segue's own packages may use it.
-func (l Limits) Reply(r *Request) int {
-	switch {
-	case r.N == 0:
-		return math.MaxInt
-	case r.Client.Once():
-		return l.OnceReplies
-	}
-
-	return l.LaneReplies
 }
 
 // An Entry is a client's last executed request.
@@ -75,6 +66,7 @@ type Table struct {
 	lanes   usage
 	once    usage
 	sweepAt int32 // number of entries at which the expired ones are dropped
+	idle    int32 // seconds for which the stored table of a passive process has been unused; see [Table.Suspend]
 }
 
 // usage counts the entries of one type of client: lanes or request IDs.
@@ -122,7 +114,7 @@ func (t *Table) Lookup(c ClientID) []Entry {
 
 // Remembers reports whether the request with an opaque ID has run.
 func (t *Table) Remembers(id ClientID) bool {
-	return t.find(id) >= 0 || (t.log != nil && t.log.find(&Request{Client: id}) != nil)
+	return t.find(id) >= 0 || t.findOlder(&Request{Client: id}) != nil
 }
 
 // HasRequestIDs reports whether an entry belongs to an opaque request ID.
@@ -180,8 +172,8 @@ func (t *Table) Admit(r *Request, now int64, l *Limits) (Decision, *Entry) {
 		return AdmitRun, nil
 	}
 
-	if t.log != nil && r.Client.Once() {
-		if e := t.log.find(r); e != nil {
+	if r.Client.Once() {
+		if e := t.findOlder(r); e != nil {
 			return AdmitDuplicate, e
 		}
 	}
@@ -199,13 +191,13 @@ func (t *Table) Admit(r *Request, now int64, l *Limits) (Decision, *Entry) {
 }
 
 // Put remembers an executed request. Over the byte limit it drops the oldest replies, but not their
-// requests. It returns the IDs that it had to drop.
-func (t *Table) Put(e Entry, l *Limits) (dropped IDEviction) {
+// requests.
+func (t *Table) Put(e Entry, l *Limits) {
 	i := t.find(e.Client)
 	if i < 0 {
 		i = t.makeRoom(&e, l)
 		if i >= 0 {
-			dropped = t.evict(&t.entries[i], e.At, l)
+			t.evict(&t.entries[i], e.At, l)
 		}
 	}
 
@@ -225,37 +217,49 @@ func (t *Table) Put(e Entry, l *Limits) (dropped IDEviction) {
 	t.count(&e, +1)
 
 	if u, _, most := t.budget(e.Client, l); int(u.bytes) > most {
-		t.forgetReplies(u, i, most-most/4) // free extra space, so that not every Put has to evict
+		t.forgetReplies(u, i, most)
 	}
-
-	return dropped
 }
 
 // evict logs the id of an entry that is about to be overwritten.
-func (t *Table) evict(e *Entry, now int64, l *Limits) IDEviction {
+func (t *Table) evict(e *Entry, now int64, l *Limits) {
 	if t.log == nil {
 		t.log = NewIDLog()
 	}
 
 	t.log.remember(e)
-
-	return t.log.trim(now, l.OnceIDs, ProvesNothing)
+	t.log.trim(now, 2*l.OnceIDs, ProvesNothing) // bounds the copy of an owner that admits IDs without limit, as 0.7.0 does
 }
 
-// forgetReplies drops the oldest replies counted in u until u.bytes <= most. It spares the entry at index but.
+// forgetReplies drops the oldest replies counted in u if they exceed most bytes. It spares the entry at index but. The newest
+// reply that alone exceeds most is kept apart, so that it neither evicts the small ones nor is evicted by them.
 func (t *Table) forgetReplies(u *usage, but, most int) {
+	large, apart := &t.entries[but], 0
+
+	for i := range t.entries {
+		if e := &t.entries[i]; e.size() > most && e.Client.Once() == large.Client.Once() && (apart == 0 || i == but || e.At > large.At) {
+			large, apart = e, e.size()
+		}
+	}
+
+	if int(u.bytes)-apart <= most {
+		return
+	}
+
 	var old []*Entry
 
 	for i := range t.entries {
-		if e := &t.entries[i]; i != but && e.Client.Once() == t.entries[but].Client.Once() && e.size() > 0 {
+		if e := &t.entries[i]; i != but && e != large && e.Client.Once() == t.entries[but].Client.Once() && e.size() > 0 {
 			old = append(old, e)
 		}
 	}
 
-	slices.SortFunc(old, func(a, b *Entry) int { return cmp.Compare(a.At, b.At) })
+	slices.SortFunc(old, func(a, b *Entry) int { // any other large replies come first
+		return cmp.Or(cmp.Compare(max(b.size(), most), max(a.size(), most)), cmp.Compare(a.At, b.At))
+	})
 
 	for _, e := range old {
-		if int(u.bytes) <= most {
+		if int(u.bytes)-apart <= most-most/4 { // free extra space, so that not every Put has to evict
 			return
 		}
 
@@ -266,7 +270,7 @@ func (t *Table) forgetReplies(u *usage, but, most int) {
 
 // ForgetReply drops the content of a cached reply. A retry of the request then fails instead of running again.
 func ForgetReply(e *Entry) {
-	if e.size() == 0 || e.Client == idLogClient() {
+	if e.size() == 0 {
 		return
 	}
 
@@ -278,16 +282,12 @@ func ForgetReply(e *Entry) {
 // makeRoom expires entries for a new client. It returns the entry to evict, or -1.
 func (t *Table) makeRoom(e *Entry, l *Limits) int {
 	u, clients, _ := t.budget(e.Client, l)
-	full := int(u.clients) >= clients
-
-	if full && e.Client.Once() {
-		if i := t.oldestOnce(); !t.entries[i].expired(e.At) {
-			return i // the oldest request ID has not expired, so skip the search for expired ones
-		}
+	if int(u.clients) >= clients && e.Client.Once() {
+		return t.oldestOnce()
 	}
 
 	// Lanes may exceed their limit. Scan for expired entries when they reach it, but not for each lane beyond it.
-	if (full && (e.Client.Once() || int(u.clients) == clients)) || len(t.entries) >= int(t.sweepAt) {
+	if int(u.clients) == clients || len(t.entries) >= int(t.sweepAt) {
 		t.Expire(e.At, Proof{At: ProvesNothing})
 	}
 
@@ -297,6 +297,8 @@ func (t *Table) makeRoom(e *Entry, l *Limits) int {
 // Prolong delays the expiry of request IDs by d. Lanes do not need that: their retries carry [Request].Age, and
 // are refused if they are too old to be remembered.
 func (t *Table) Prolong(d, now int64) {
+	t.idle = max(t.idle-int32(d/int64(time.Second))-1, 0)
+
 	if t.log != nil {
 		t.log.shift(d, now)
 	}
@@ -316,15 +318,27 @@ func (t *Table) Prolong(d, now int64) {
 
 // Expire drops the requests that cannot be retried any more.
 func (t *Table) Expire(now int64, p Proof) {
+	var late []Entry
+
 	t.entries = slices.DeleteFunc(t.entries, func(e Entry) bool {
-		if !p.releases(&e, now) {
+		if !p.releases(&e, now) && (!p.Ended || e.Client != lateClient()) {
 			return false
+		}
+
+		if e.call() && e.Client != lateClient() && !p.Ended {
+			late = append(late, e)
 		}
 
 		t.count(&e, -1)
 
 		return true
 	})
+	t.keepLate(late)
+
+	if 2*len(t.entries) < cap(t.entries) {
+		t.entries = slices.Clone(t.entries)
+	}
+
 	t.sweepAt = int32(2*len(t.entries) + 8)
 	t.finder = nil
 
@@ -356,10 +370,24 @@ func (t *Table) count(e *Entry, sign int32) {
 	u.bytes += sign * int32(e.size())
 }
 
-func (e *Entry) size() int { return len(e.Reply.Body.Bytes) + len(e.Reply.Detail) }
+// size returns the bytes of the cached reply. A reserved entry has none.
+func (e *Entry) size() int {
+	if e.Client == lateClient() || e.Client == idLogClient() {
+		return 0
+	}
 
-// expired reports whether time alone allows e to be forgotten.
-func (e *Entry) expired(now int64) bool { return now-e.At >= int64(Retention) && !e.message() }
+	return len(e.Reply.Body.Bytes) + len(e.Reply.Detail)
+}
+
+// expired reports whether time alone allows e to be left out of a record. A request ID stays until [Table.Expire] has
+// added it to the late IDs.
+func (e *Entry) expired(now int64) bool {
+	if e.Client.Once() {
+		return now-e.At >= int64(LateRetention) && !e.message()
+	}
+
+	return now-e.At >= int64(Retention)
+}
 
 // SnapshotEvery returns how many versions may pass between two stored snapshots, given the size of the record.
 // Only snapshots hold the whole table, so the interval grows with the table, to keep its share of the written

@@ -111,7 +111,8 @@ func TestTableForgetsReplies(t *testing.T) {
 	for _, c := range []struct {
 		client func(int) ClientID
 		kept   int
-	}{{lane, 2}, {once, 4}} {
+		budget int
+	}{{lane, 2, limits.LaneReplies}, {once, 4, limits.OnceReplies}} {
 		var table Table
 
 		for i := range 10 {
@@ -138,7 +139,7 @@ func TestTableForgetsReplies(t *testing.T) {
 
 		table.Put(entry(c.client(3), 2, 10, 100), &limits) // one that goes on
 		table.Put(Entry{Client: c.client(4), N: 2, At: 11, Reply: Reply{Code: segue.ErrHandler.Code(), Detail: "no"}}, &limits)
-		table.Put(entry(c.client(5), 2, 12, limits.Reply(&Request{Client: c.client(5), N: 2})), &limits)
+		table.Put(entry(c.client(5), 2, 12, c.budget), &limits)
 
 		if e := table.entries[table.find(c.client(4))]; e.Reply.Code != segue.ErrHandler.Code() || e.Reply.Detail != "" {
 			t.Errorf("of an error of a handler %+v is left, want its code", e.Reply)
@@ -146,7 +147,7 @@ func TestTableForgetsReplies(t *testing.T) {
 	}
 }
 
-// The window for opaque ids is 1,024 newer ones and 2 min, by default.
+// The window for opaque ids is 1,024 newer ones and 10 min, by default.
 func TestTableWindow(t *testing.T) {
 	limits := Limits{}.WithDefaults()
 
@@ -174,10 +175,10 @@ func TestTableWindow(t *testing.T) {
 		t.Errorf("lane 257: admit = %d, want busy", got)
 	}
 
-	table.Expire(int64(Retention)+1024, Proof{At: ProvesAll})
+	table.Expire(int64(IDRetention)+1024, Proof{At: ProvesAll, Ended: true})
 
 	if len(table.entries) != 0 || table.lanes != (usage{}) || table.once != (usage{}) {
-		t.Errorf("after 2 min: %d entries, %+v, %+v", len(table.entries), table.lanes, table.once)
+		t.Errorf("after 10 min: %d entries, %+v, %+v", len(table.entries), table.lanes, table.once)
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	// The timeout of a request with its retries. A process remembers a request ID for two minutes, so a later
+	// The timeout of a request with its retries. A process remembers a request ID for ten minutes, so a later
 	// retry could run twice.
 	outageTimeout    = 100 * time.Second
 	longestDelay     = 2 * time.Second       // longest wait before a kill while no shards move

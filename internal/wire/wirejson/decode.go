@@ -104,7 +104,7 @@ func decode(b []byte, v reflect.Value, depth int) error {
 	}
 
 	if depth > wire.MaxDepth {
-		return FormError(errTooDeep.Error())
+		return FormError(tooDeep(wire.MaxDepth).Error())
 	}
 
 	switch l := layoutOf(v.Type()); l.form {

@@ -27,8 +27,8 @@ func write(v any) ([]byte, error) {
 }
 
 func encode(v reflect.Value, depth int) (json.RawMessage, error) {
-	if depth > wire.MaxDepth {
-		return nil, errTooDeep
+	if depth > wire.MaxStateDepth {
+		return nil, tooDeep(wire.MaxStateDepth)
 	}
 
 	if !v.CanAddr() {

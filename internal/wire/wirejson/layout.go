@@ -20,9 +20,9 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// errTooDeep reports excessive nesting. A nested value is parsed again at each enclosing level, so the depth limit
+// tooDeep reports excessive nesting. A nested value is parsed again at each enclosing level, so the depth limit
 // also bounds the work.
-var errTooDeep = fmt.Errorf("the value is nested more than %d deep", wire.MaxDepth)
+func tooDeep(limit int) error { return fmt.Errorf("the value is nested more than %d deep", limit) }
 
 // A form is how values of a type appear in JSON.
 type form uint8

@@ -101,7 +101,7 @@ func (s *Subsystem) addSubscriptions(c *core.Subsystem, p *process.Subsystem) {
 	s.Presence = &presence.Service{Names: c.Kinds.Names, Router: s.Router, Log: c.Log}
 
 	p.Host.Observe(presence.Observer(p.Host, c.Kinds.Kinds))
-	p.Host.Register(follow.Commands(c.Time.Instant)...)
+	follow.Register(p.Host, c.Time.Instant)
 
 	watch.OpVersion.HandleFrom(c.Mux, s.Watches.ServeVersion)
 	watch.OpChanged.Handle(c.Mux, s.Watches.ServeChanged)

@@ -291,7 +291,11 @@ func (s *Subsystem) newGates(cfg *Config, c *core.Subsystem, p *process.Subsyste
 	}
 
 	p.Host.Observe(host.Observer{
-		Ending: func(shard segue.ShardID, addr segue.Address) { ends[addr.Kind].Succeed(shard) },
+		Ending: func(p *host.Entry, _ any) {
+			if p.State != nil {
+				ends[p.Addr.Kind].Succeed(p.Shard())
+			}
+		},
 	})
 
 	evaluator := &gates.Evaluator{

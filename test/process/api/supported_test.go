@@ -28,7 +28,7 @@ const (
 )
 
 // traceTypes are the types of package handoff that node.Config.Trace needs. They and their constants are supported.
-var traceTypes = []string{"Trace", "FrameKind", "IDEviction", "Peer", "Progress", "Role", "Rule", "Session"}
+var traceTypes = []string{"Trace", "FrameKind", "Peer", "Progress", "Role", "Rule", "Session"}
 
 func TestListMatchesTheSource(t *testing.T) {
 	t.Parallel()

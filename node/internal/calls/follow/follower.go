@@ -38,9 +38,9 @@ type follower struct {
 	feed     *feed
 	from     eventlog.Start
 	list     []Batch
-	reported error // the last error yielded; nil after a successful read
-	checked  bool  // the follower's own read has confirmed the feed's view of whether the process exists
-	awaited  bool  // the process did not exist yet, so the follower must get its events from the first
+	reported error  // the last error yielded; nil after a successful read
+	checked  uint64 // the feed's read whose view of the process's existence the follower's own read has confirmed; 0 for none
+	awaited  bool   // the process did not exist yet, so the follower must get its events from the first
 }
 
 // next waits for items or a new error.
@@ -114,10 +114,13 @@ func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
 	list, inside, seen := f.feed.look(f.from, f.list)
 	f.list = list
 
+	missing := errors.Is(seen.err, segue.ErrNotFound)
+
 	switch {
 	case len(list) > 0, seen.reads == 0:
 		return seen.read, nil
-	case !f.checked && errors.Is(seen.err, segue.ErrNotFound): // the process may have been created since the feed's read
+	case missing && f.checked == 0: // the process may have been created since the feed's read
+	case missing && !inside && f.checked != seen.reads: // it may have ended with events that the follower lacks
 	case inside, seen.err != nil:
 		return seen.changed, seen.err
 	}
@@ -126,7 +129,15 @@ func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
 	from.Oldest = from.Oldest && !f.awaited
 
 	b, err := f.feed.catchUp(ctx, from, seen)
-	f.checked = err != nil || seen.err == nil
+
+	f.checked = 0
+	if err != nil || seen.err == nil {
+		f.checked = seen.reads
+	}
+
+	if missing && errors.Is(err, segue.ErrNotFound) {
+		return seen.changed, err
+	}
 
 	if err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
@@ -63,17 +62,6 @@ type (
 	}
 )
 
-// Commands returns the built-in turns that read logs. Like any query, their replies wait until the
-// writes that they saw are acknowledged.
-func Commands(clusterTime func() clustertime.Instant) []host.Command {
-	read := func(p host.Process, q *pageRequest) (*page, error) { return readPage(p, q, clusterTime().Earliest()) }
-
-	return []host.Command{
-		host.NewCommand(pageMessage, host.Reads, image.Live, read),
-		host.NewCommand(answerMessage, host.Reads, image.Live, readAnswer),
-	}
-}
-
 func streamOf(p host.Process, name string, public bool) (*kind.Stream, error) {
 	s := p.Kind().Stream(name)
 	if s == nil || (public && s.Internal) {
@@ -83,19 +71,29 @@ func streamOf(p host.Process, name string, public bool) (*kind.Stream, error) {
 	return s, p.Withheld()
 }
 
-// readPage reads a page of a process's event log. If the requested position is anchored, so are the returned ones.
-func readPage(p host.Process, q *pageRequest, now time.Time) (*page, error) {
-	generation, anchored := p.Stamp(image.Generation), q.From.After.Anchored()
+// A source is a state whose logs can be read, with the stamps of its process.
+type source struct {
+	state                any
+	generation, eviction uint64
+}
+
+func sourceOf(p *host.Entry, state any) source {
+	return source{state: state, generation: p.Stamp(image.Generation), eviction: p.Stamp(image.Eviction)}
+}
+
+// readPage reads a page of an event log. If the requested position is anchored, so are the returned ones.
+func readPage(p host.Process, from source, q pageRequest, now time.Time) (*page, error) {
+	generation, anchored := from.generation, q.From.After.Anchored()
 	if anchored {
 		q.From.After = q.From.After.Toggle(generation)
 	}
 
-	a, err := readLog(p, q, now)
+	a, err := readLog(p, from.state, &q, now)
 	if err != nil {
 		return nil, err
 	}
 
-	a.Membership = generation ^ p.Stamp(image.Eviction)
+	a.Membership = generation ^ from.eviction
 
 	if anchored {
 		a.From = a.From.Toggle(generation)
@@ -107,7 +105,7 @@ func readPage(p host.Process, q *pageRequest, now time.Time) (*page, error) {
 	return a, nil
 }
 
-func readLog(p host.Process, q *pageRequest, now time.Time) (*page, error) {
+func readLog(p host.Process, state any, q *pageRequest, now time.Time) (*page, error) {
 	s, err := streamOf(p, q.Stream, q.Format.Public)
 	if err != nil {
 		return nil, err
@@ -118,7 +116,7 @@ func readLog(p host.Process, q *pageRequest, now time.Time) (*page, error) {
 		return nil, err
 	}
 
-	log := s.Log(p.State)
+	log := s.Log(state)
 	at, reset := log.Locate(q.From, s.Retention.Cutoff(now))
 	a := &page{From: q.From.After, Version: version, Fingerprint: s.Event.FingerprintOf(version)}
 

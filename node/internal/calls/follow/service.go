@@ -99,7 +99,7 @@ func (s *Service) leave(f *feed) {
 	}
 }
 
-// ask runs one of the built-in turns of [Commands] at the owner of a topic's process, and decodes the reply.
+// ask runs one of the built-in turns of [Register] at the owner of a topic's process, and decodes the reply.
 func ask[R, Q any](
 	ctx context.Context, s *Service, call watch.Caller, t Topic, message string, request *Q, query *router.Request,
 ) (*R, error) {

@@ -63,7 +63,7 @@ func (g *Gateway) Decodes(need *httpapi.Need) bool {
 		return holdsNoField(need.Body)
 	}
 
-	_, err := h.Message.DecodeJSONFrom(need.Body, h.Message.Head())
+	_, err := h.Message.DecodeInput(need.Body, h.Message.Head())
 
 	return err == nil
 }

@@ -96,7 +96,7 @@ func Fill(q *router.Request, h *kind.Handler, message string, body []byte, form 
 		return nil
 	}
 
-	v, err := h.Message.DecodeJSONFrom(body, from)
+	v, err := h.Message.DecodeInput(body, from)
 	if err != nil {
 		return fmt.Errorf("message %q: %w", message, codec.BadRequest(err))
 	}

@@ -38,6 +38,7 @@ func (rt *Router) load(ctx context.Context, k *kind.Kind, query *Request) error 
 	q.Body = handoff.Body{Name: host.LoadMessage}
 	q.Callers = query.Callers
 	q.until = query.until
+	q.waited = min(time.Since(query.began), handoff.Retention/4) // the owner shares any lookup that began after the query
 
 	err := rt.sendNow(ctx, q)
 	if o := &q.Outcome; o.Refusal == segue.ErrHandler.Code() {

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,6 +169,9 @@ func (rt *Router) serveNow(shard segue.ShardID, addr segue.Address, c *callBody,
 	}
 }
 
+// maxReplyBody leaves room in a frame for the ID of the call.
+const maxReplyBody = wire.MaxPayload - 64
+
 // sendReply encodes r and hands it to reply, which copies it.
 func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 	e := rt.envelope()
@@ -177,9 +181,14 @@ func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 
 	e.reply = r
 	e.bytes, err = wire.AppendMarshal(e.bytes, &e.reply)
-	if err != nil {
-		e.reply = replyBody{Refusal: segue.ErrInternal.Code(), Detail: err.Error()}
-		e.bytes, err = wire.AppendMarshal(e.bytes, &e.reply)
+	if err == nil && len(e.bytes) > maxReplyBody {
+		err = fmt.Errorf("the reply has %d bytes, at most %d can be sent: %w", len(e.bytes), maxReplyBody, segue.ErrTooLarge)
+	}
+
+	if err != nil { // a refusal would deny that the request has run
+		e.reply.Reply = handoff.Reply{Code: cmp.Or(r.Reply.Code, segue.CodeOf(err)), Detail: codec.Clip(err.Error())}
+		e.reply.Detail = e.reply.Reply.Detail
+		e.bytes, err = wire.AppendMarshal(e.bytes[:0], &e.reply)
 	}
 
 	if err != nil {

@@ -74,6 +74,8 @@ type Request struct {
 	began time.Time // when it was first sent
 	first time.Time // start of the first attempt that may have run; zero if none
 	until time.Time // the deadline
+
+	waited time.Duration // added to its age
 }
 
 // bounded gives ctx the deadline of a request, if it has none.
@@ -85,13 +87,13 @@ func (q *Request) bounded(ctx context.Context) (context.Context, context.CancelF
 	return context.WithDeadline(ctx, q.until)
 }
 
-// age returns the nanoseconds since the first attempt that may have run, or 0.
+// age returns the nanoseconds since the first attempt that may have run, plus q.waited.
 func (q *Request) age(now time.Time) int64 {
 	if q.first.IsZero() {
-		return 0
+		return int64(q.waited)
 	}
 
-	return int64(now.Sub(q.first))
+	return int64(now.Sub(q.first) + q.waited)
 }
 
 // tried records the start of an unanswered attempt, if it is the first that may have run. A redirected attempt

@@ -151,6 +151,10 @@ func (rt *Router) awaitStart(ctx context.Context, q *Request) error {
 	return err
 }
 
+// anyContent is the digest of a call whose retries may differ in content. Without a digest, the owner would take an ID with
+// an empty reply for that of a sent message, and forget it sooner.
+const anyContent = 1
+
 // identify sets a request's shard and the ID that deduplicates its retries. It returns the client session that it
 // has taken, or nil.
 func (rt *Router) identify(q *Request, req *handoff.Request) *session {
@@ -170,6 +174,10 @@ func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 		req.N = 1
 		req.Base = 1
 		req.Digest = q.Digest
+
+		if q.Digest == 0 && q.Want != host.WantNothing {
+			req.Digest = anyContent
+		}
 	}
 
 	return nil

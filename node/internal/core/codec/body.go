@@ -23,6 +23,10 @@ func EncodeBody(name string, s *Schema, v any) (handoff.Body, error) {
 		return handoff.Body{}, fmt.Errorf("message %q: %w", name, BadRequest(err))
 	}
 
+	if len(b) > wire.MaxRecord {
+		return handoff.Body{}, fmt.Errorf("message %q has %d bytes, the limit is %d: %w", name, len(b), wire.MaxRecord, segue.ErrTooLarge)
+	}
+
 	body := handoff.Body{
 		Name: name, Version: uint32(s.Head()), Fingerprint: s.FingerprintOf(s.Head()), Codec: handoff.CodecMsgpack, Bytes: b,
 	}
@@ -155,6 +159,7 @@ func WrapLimit(err error) error {
 type Schema struct {
 	schema.Schema
 
+	input        schema.Schema // the same schema with the limits for clients
 	Oldest       schema.Version
 	fingerprints []schema.Fingerprint
 	critical     []reflect.StructField // fields whose values Downgrade must not lose
@@ -168,7 +173,22 @@ type Schema struct {
 func NewSchema(s schema.Schema) *Schema {
 	m := s.Manifest()
 
-	return &Schema{Schema: s, Oldest: m.Oldest, fingerprints: m.Fingerprints}
+	return &Schema{Schema: s, input: s, Oldest: m.Oldest, fingerprints: m.Fingerprints}
+}
+
+// DecodeInput decodes the JSON of a client in a version. Unlike a value that a handler has built, the input must be within the
+// default [schema.Limits], also in the encoding that the owner decodes.
+func (s *Schema) DecodeInput(b []byte, from schema.Version) (any, error) {
+	v, err := s.input.DecodeJSONFrom(b, from)
+	if err == nil {
+		b, err = s.input.Encode(v)
+	}
+
+	if err == nil {
+		_, err = s.input.Decode(b)
+	}
+
+	return v, err
 }
 
 // FingerprintOf returns the fingerprint of a version, zero if it is unknown.
@@ -202,7 +222,8 @@ func (s *Schema) Resolve(v uint32) (schema.Version, error) {
 	return schema.Version(v), nil
 }
 
-// Define returns the schema of a message or reply, or nil if T is an empty struct.
+// Define returns the schema of a message, reply or event, or nil if T is an empty struct. Handlers build these from states,
+// so the schema has the limits of a state. The transport limits their size.
 func Define[T any](name string, parts []schema.Part) (*Schema, error) {
 	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct && t.NumField() == 0 {
 		return nil, nil //nolint:nilnil // an empty struct needs no schema
@@ -216,7 +237,8 @@ func Define[T any](name string, parts []schema.Part) (*Schema, error) {
 	first, _ := k.Shape(k.Oldest())
 	fields, isStruct := first.Fields()
 
-	v := NewSchema(k)
+	v := NewSchema(k.ForTransfer())
+	v.input = k
 	v.wasEmpty = isStruct && len(fields) == 0
 	// A part may declare an invariant, which only decoding checks, so a schema with parts must not skip decoding.
 	v.flat = len(parts) == 0 && wire.Flat(reflect.TypeFor[T]())

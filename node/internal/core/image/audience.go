@@ -1,12 +1,9 @@
 package image
 
 import (
-	"fmt"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // An Audience is the intended reader of an encoded process. [Codec.Peer] returns the audience for another node,
@@ -84,15 +81,4 @@ func (a Audience) downgrade(k *Kind, b *handoff.Body) error {
 	}
 
 	return s.Downgrade(b, a.Version(s))
-}
-
-// CheckReply returns an error if the reply of a turn is too large for the frame that carries it to a peer.
-func CheckReply(addr segue.Address, reply []byte) error {
-	const limit = wire.MaxPayload - 4<<10 // leaves room for the other fields
-
-	if len(reply) > limit {
-		return fmt.Errorf("the reply of %s has %d bytes, at most %d can be sent: %w", addr, len(reply), limit, segue.ErrTooLarge)
-	}
-
-	return nil
 }

@@ -116,7 +116,7 @@ func (k *Kind) ConvertReply(b *handoff.Body, encoding handoff.Codec, want uint32
 	}
 
 	converted, err := codec.EncodeReply(reply, v, &handoff.Body{Name: b.Name, Codec: encoding}, want)
-	if err == nil {
+	if err == nil && len(converted.Bytes) <= wire.MaxRecord {
 		*b = converted
 	}
 }

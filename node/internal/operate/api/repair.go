@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/text/wiretext"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
+	"github.com/segue-cluster/segue/node/internal/calls/router"
 	"github.com/segue-cluster/segue/node/internal/core/bulk"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -210,8 +211,8 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 	if res.Body != nil && statejson.Masks(h.ReplyType) {
 		res.Body, err = maskReply(h, res.Body)
 		if err != nil {
-			return admin.CallResult{}, fmt.Errorf("the message ran, but its reply cannot be shown with its fields masked: %w",
-				segue.ErrInternal)
+			return admin.CallResult{}, router.ReplyFailed(h.Query,
+				fmt.Errorf("the message ran, but its reply cannot be shown with its fields masked: %w", segue.ErrInternal))
 		}
 	}
 

@@ -388,8 +388,8 @@ func (h *Host) discard(p *process) {
 		h.timers.disarm(t)
 	}
 
-	if p.alarm != nil {
-		h.timers.disarm(p.alarm)
+	if alarm := p.absent().alarm; alarm != nil {
+		h.timers.disarm(alarm)
 	}
 
 	p.timers = nil
@@ -398,11 +398,15 @@ func (h *Host) discard(p *process) {
 	h.resendable.remove(p)
 }
 
-// Sweep removes the entries of ended processes that the protocol has forgotten.
+// Sweep removes the entries of ended processes that the protocol has forgotten, and the errors of loaders.
 func (h *Host) Sweep() {
 	for i := range h.procs {
 		h.driver.Inspect(segue.ShardID(i), func(r *handoff.Replica) {
 			byaddress.DeleteFunc(h.procs[i], func(addr segue.Address, p *process) bool {
+				if p.absent().err != nil {
+					p.void.Store(nil)
+				}
+
 				gone := !r.Knows(addr)
 				if gone {
 					h.mirrored[i] -= p.mirrors()

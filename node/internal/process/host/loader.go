@@ -58,12 +58,21 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 		return nil, segue.ErrNotFound
 	}
 
-	scope := h.newScope(p, e)
+	// Requests that began before a lookup share its error. A later request may follow a change of the source.
+	if v := p.absent(); v.err != nil && v.ver == e.Ver && e.Issued < v.began {
+		return nil, v.err
+	}
+
+	began, scope := h.now(), h.newScope(p, e)
 	defer scope.close()
 
 	ctx, cancel := context.WithDeadline(scope.context(), scope.deadline)
 	defer cancel()
 	defer func() {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, segue.ErrCallCycle) { // those two concern only this request
+			p.void.Store(&void{err: err, began: began, ver: e.Ver})
+		}
+
 		if err == nil || errors.Is(err, segue.ErrNotFound) {
 			h.observers.succeeded(p, p.kind.LoadID)
 		} else {

@@ -28,8 +28,8 @@ type Observer struct {
 	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)
 	// Ended is called when the outcome of a handler's turn has been reported. The next turn may have begun.
 	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
-	// Ending is called when a handler ends a process that existed before its turn.
-	Ending func(shard segue.ShardID, addr segue.Address)
+	// Ending is called when a handler ends a process, with its last state. If the same turn has created it, p has no state.
+	Ending func(p *Entry, state any)
 	// Finished is called after every turn, without the lock of the shard. The next turn may have begun.
 	Finished func(p *Entry)
 	// Refused is called, under the lock of the shard, when the protocol refuses a request.
@@ -114,14 +114,14 @@ func (list observers) ended(p *process, ran *execution, res *handoff.Ran) {
 	}
 }
 
-func (list observers) ending(p *process, ends bool) {
-	if !ends || p.State == nil {
+func (list observers) ending(t *Turn) {
+	if !t.ended {
 		return
 	}
 
 	for _, o := range list {
 		if o.Ending != nil {
-			o.Ending(p.shard, p.Addr)
+			o.Ending((*Entry)(t.p), t.state)
 		}
 	}
 }

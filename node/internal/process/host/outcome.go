@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/core/codec"
 	"github.com/segue-cluster/segue/node/internal/core/image"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
@@ -97,7 +98,7 @@ func (h *Host) judgeReply(t *Turn, req *handoff.Request, reply any) outcome {
 	}
 
 	body, err := codec.EncodeReply(m.Reply, reply, &req.Body, req.Want)
-	if size, most := len(body.Bytes), h.LimitsOf(t.p.Addr.Kind).Reply(req); err == nil && size > most {
+	if size, most := len(body.Bytes), wire.MaxRecord; err == nil && size > most {
 		err = fmt.Errorf("it has %d bytes, but the limit is %d; return less: %w", size, most, segue.ErrTooLarge)
 	}
 
@@ -150,7 +151,7 @@ func temporary(err error) segue.Code {
 
 // commit carries out what a turn has asked for.
 func (h *Host) commit(t *Turn, e *handoff.Effect) {
-	h.observers.ending(t.p, t.ended)
+	h.observers.ending(t)
 	h.install(t.p, t.state)
 	h.applyTurn(t, e)
 }

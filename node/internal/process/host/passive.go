@@ -88,8 +88,8 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	if armed { // keep an empty entry, whose alarm wakes the process
 		c.Timed = true
 		p = h.proc(e)
-		p.alarm = &timer{p: p, id: arrivalTimer, due: due, index: -1}
-		h.timers.arm(p.alarm)
+		p.void.Store(&void{alarm: &timer{p: p, id: arrivalTimer, due: due, index: -1}})
+		h.timers.arm(p.absent().alarm)
 	}
 
 	return true
@@ -160,7 +160,7 @@ func (h *Host) Dormant(addr segue.Address, s handoff.Sealed) bool {
 func (h *Host) wake(e *handoff.Effect) {
 	var alarm *timer
 	if before, _ := h.procs[e.Shard].Get(e.Process); before != nil {
-		alarm = before.alarm
+		alarm = before.absent().alarm
 	}
 
 	p := h.renew(e)

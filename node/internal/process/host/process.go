@@ -20,10 +20,10 @@ type process struct {
 	kind *kind.Kind      // nil if this release does not define it
 	in   *inbound        // received records and chunks that are not in the content yet
 	slot *throttle.Slots // in which its latest turn took a slot, if any
+	void atomic.Pointer[void]
 
 	mu       sync.Mutex // guards the fields below: timers fire from outside
 	timers   map[string]*timer
-	alarm    *timer // wakes a passive process, whose entry has nothing else
 	dropped  bool
 	indexed  bool // it has dead letters, and is listed in the [DeadIndex]
 	resends  bool // it has messages that may be resent, and is listed in the [resendIndex]
@@ -45,6 +45,25 @@ type process struct {
 	shard   segue.ShardID
 	used    uint32       // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 	readers atomic.Int32 // running turns that only read
+}
+
+// A void is what the host knows of a process whose state is not in memory. It is immutable.
+type void struct {
+	alarm *timer // wakes a passive process
+
+	// The loader's last error, and the time and version at which that lookup began.
+	err   error
+	began int64
+	ver   uint64
+}
+
+// absent returns the void of p, or the zero one.
+func (p *process) absent() void {
+	if v := p.void.Load(); v != nil {
+		return *v
+	}
+
+	return void{}
 }
 
 // uncheck clears the marks that last only until the process may change. Its shard is locked.

@@ -127,10 +127,6 @@ func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
 	to := u.h.images.Peer(peer)
 
 	sealed, err := u.sealFor(to, res)
-	if err == nil {
-		err = image.CheckReply(u.p.Addr, res.Reply.Body.Bytes)
-	}
-
 	if err != nil {
 		res.Failed, sealed = err.Error(), handoff.Sealed{}
 	}
