@@ -186,7 +186,7 @@ func TestCycleOfFullQueuesDrains(t *testing.T) {
 					wantSum(t, c.Node(0), fmt.Sprint("depot/", i), 10)
 				}
 
-				wantMetrics(t, c.Node(0), `segue_background_failures_total{outcome="retried"} 0`)
+				wantDeadMail(t, c.Node(0), 0, "")
 			})
 		})
 	}
