@@ -17,22 +17,22 @@ type line struct {
 	N    int64
 }
 
+type sheetState struct {
+	N     int64
+	Lines []line
+}
+
 // sheet is a counter whose state has the given size in bytes.
 func sheet(size int, options ...node.KindOption) node.Kind {
-	type state struct {
-		N     int64
-		Lines []line
-	}
-
-	return node.NewKind(schema.MustDefine[state]("counter", 1), append(options,
-		node.Init(func(string) (s state) {
+	return node.NewKind(schema.MustDefine[sheetState]("counter", 1), append(options,
+		node.Init(func(string) (s sheetState) {
 			for range size / 64 {
 				s.Lines = append(s.Lines, line{Text: strings.Repeat("x", 53)})
 			}
 
 			return s
 		}),
-		node.On("add", func(_ *node.Turn, s *state, m add) (sum, error) { s.N += m.By; return sum{s.N}, nil }),
+		node.On("add", func(_ *node.Turn, s *sheetState, m add) (sum, error) { s.N += m.By; return sum{s.N}, nil }),
 	)...)
 }
 
