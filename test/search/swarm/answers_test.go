@@ -22,7 +22,7 @@ type (
 )
 
 // comparesAnswers reports whether the seed's rollouts have the gate "answers".
-func (w *world) comparesAnswers() bool { return w.plan.seed%4 >= 2 }
+func (w *world) comparesAnswers() bool { return w.plan.seed%4 >= 2 && !w.App.Alone }
 
 // gates returns those of a rollout.
 func (w *world) gates() []string {

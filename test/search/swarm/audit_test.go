@@ -165,6 +165,10 @@ func (w *world) retryDeadLetters() {
 				continue
 			}
 
+			if ofApplication(letter) { // its own audit judges it
+				continue
+			}
+
 			if !exhausted(letter) && !failedOnBadRelease(letter) && !w.blamedForCrashes(letter) {
 				w.oracle.doubt("dead letter", time.Time{}, fmt.Sprintf("%s cannot send to %s: %s", letter.Process, letter.To, letter.Reason), letter.To)
 			}

@@ -42,11 +42,9 @@ func (w *world) startClients() {
 		c.accounts = []string{"plain/a", "plain/b", "sectioned/c", "sectioned/d", "sectioned/e"}
 	}
 
-	ctx, cancel := context.WithCancel(w.t.Context())
-	c.cancel = cancel
-
+	ctx := c.begin(w.t.Context())
 	w.startAudience(ctx)
-	c.run = func(f func(context.Context)) { c.group.Go(func() { f(ctx) }) }
+	w.startApplication(ctx)
 
 	for i, address := range c.accounts {
 		r := rand.New(rand.NewPCG(w.plan.seed, uint64(200+i)))
@@ -60,6 +58,14 @@ func (w *world) startClients() {
 			c.repeat(ctx, r, i == 0, func(serial int) { w.useRegister(ctx, r, reg, serial) })
 		}
 	}
+}
+
+// begin returns the context of the clients, which [clients.stop] cancels.
+func (c *clients) begin(ctx context.Context) context.Context {
+	ctx, c.cancel = context.WithCancel(ctx)
+	c.run = func(f func(context.Context)) { c.group.Go(func() { f(ctx) }) }
+
+	return ctx
 }
 
 // repeat runs one client. Unless it is hot, it rests long enough for its process to be passivated.

@@ -179,6 +179,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	cfg.Kinds = w.withMatchKind(r, cfg.Kinds)
 	cfg.Kinds = w.withReminderKind(r, w.withVisitKind(cfg.Kinds))
 	cfg.Kinds, cfg.WallClock = w.withAlarmKind(r, cfg.Kinds), m.wallClock
+	cfg.Kinds = w.withApplication(r, cfg.Kinds)
 	cfg.SuccessorWait = w.SuccessorWait
 	cfg.Trace.Came = w.blocks.observer(w.features, m.release)
 

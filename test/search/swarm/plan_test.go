@@ -57,6 +57,7 @@ type features struct {
 
 	SuccessorWait time.Duration
 	Backups       backupSettings
+	App           appFeatures
 }
 
 // A release is a build of the service with its settings.

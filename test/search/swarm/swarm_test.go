@@ -64,7 +64,7 @@ func drawSwarmPlan(seed uint64) plan {
 	p = withStanding(withCrashLoop(p))
 	p = withBackups(p)
 
-	return withGrowth(withTakeover(p))
+	return withApplication(withGrowth(withTakeover(p)))
 }
 
 func TestSwarm(t *testing.T) {
@@ -111,6 +111,7 @@ func simulate(t *testing.T, p plan, blocks *blockCensus) {
 	for i, s := range p.steps {
 		w.rand = rand.New(rand.NewPCG(p.seed, uint64(i+1)))
 		w.play(s)
+		w.auditApplication(i)
 	}
 
 	blocks.packings += w.idlePackings()
@@ -118,8 +119,20 @@ func simulate(t *testing.T, p plan, blocks *blockCensus) {
 
 // play runs one step, waits until the cluster has recovered, and audits it.
 func (w *world) play(s step) {
+	if !w.perform(s) {
+		return
+	}
+
+	w.awaitVoters()
+	w.auditStanding()
+	w.audit()
+	w.auditBackups()
+}
+
+// perform runs one step, and waits until the cluster has recovered. It reports false if the step does not apply.
+func (w *world) perform(s step) bool {
 	if s.applies != nil && !s.applies(w.setup) {
-		return // an earlier rollout had another outcome than planned
+		return false // an earlier rollout had another outcome than planned
 	}
 
 	w.stirSleepers()
@@ -135,10 +148,8 @@ func (w *world) play(s step) {
 	}
 
 	w.settle()
-	w.awaitVoters()
-	w.auditStanding()
-	w.audit()
-	w.auditBackups()
+
+	return true
 }
 
 // unless returns an error if ok is false.

@@ -62,6 +62,7 @@ type world struct {
 
 	journal  *journal
 	oracle   *oracle
+	model    *model // of the generated application; nil without one
 	clients  clients
 	audience audience
 	alarms   alarms
@@ -104,6 +105,10 @@ func newWorld(t *testing.T, p plan) *world {
 	w.oracle = newOracle(w.journal, p.Shards)
 	w.oracle.protected = p.Defaults
 	w.publish()
+
+	if p.App.Steps > 0 {
+		w.model = newModel(w.journal, p.App)
+	}
 
 	memnet.Of(w.cluster).Delay(func(from, to netip.Addr) time.Duration {
 		switch slow := w.slow.Load(); {
