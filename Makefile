@@ -344,6 +344,15 @@ sick: overlay ## simulate SEEDS clusters with one sick machine, starting at SEED
 	$(SIMULATE) $(SEEDED) -run '^TestSickMachine$$' ./test/search/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/sick" || failed=1; \
 	wait $$! && [ -z "$${failed-}" ]
 
+.PHONY: applications
+applications: overlay ## compare SEEDS generated applications with a model of transactions, starting at SEED; logs of failures go to dist/applications
+	mkdir -p dist/applications
+	$(GO) list $(SEEDED) -test -export ./test/search/swarm >/dev/null # compiles once for both halves
+	half=$$(($(SEEDS) / 2)); \
+	$(SIMULATE) $(SEEDED) -run '^TestApplications$$' ./test/search/swarm -args -seed $(SEED) -seeds $$half -logs "$(CURDIR)/dist/applications" & \
+	$(SIMULATE) $(SEEDED) -run '^TestApplications$$' ./test/search/swarm -args -seed $$(($(SEED) + half)) -seeds $$(($(SEEDS) - half)) -logs "$(CURDIR)/dist/applications" || failed=1; \
+	wait $$! && [ -z "$${failed-}" ]
+
 .PHONY: features
 features: overlay ## deploy SEEDS generated pairs of releases in simulated time, starting at SEED; logs of failures go to dist/features
 	mkdir -p dist/features

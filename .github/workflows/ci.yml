@@ -39,4 +39,5 @@ jobs:
             dist/features
             dist/reach
             dist/sick
+            dist/applications
             dist/swarm

@@ -60,4 +60,5 @@ jobs:
             dist/nightly
             dist/reach
             dist/sick
+            dist/applications
             dist/swarm

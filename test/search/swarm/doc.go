@@ -17,5 +17,8 @@
 // TestSickMachine runs the defaults, or async durability, while one machine misbehaves in any way. It excuses no loss, and has no
 // operator; see "make sick".
 //
+// TestApplications runs generated programs whose handlers fail, panic or overflow, and compares them with a model in which each turn
+// is a transaction; see "make applications". Some seeds of the combined simulation run such programs too.
+//
 // The package contains only tests. "make scenarios" runs a few seeds, and "make swarm" more.
 package swarm
