@@ -221,7 +221,7 @@ func (g *generator) bug(j *job) bug {
 	b := bug{defect: pick(r, defects...), line: r.IntN(len(j.code)+2) - 1}
 
 	switch n := r.IntN(100); {
-	case n < 55 || j.via == byTick: // a periodic timer must succeed in order to end
+	case n < 55 || j.via == byTick || j.inTick: // a periodic timer must succeed in order to end
 		b.attempts = 1 + r.IntN(appRetry.Attempts)
 	case n < 75:
 		b.releases = pick[uint8](r, 1, 2)
