@@ -190,7 +190,7 @@ func (h *Host) attempt(p *process, e *handoff.Effect, next *Attempt) handoff.Ran
 	var first *timer
 
 	for _, t := range p.timers {
-		if t.held && (first == nil || t.due < first.due) {
+		if t.held && (first == nil || t.compare(first) < 0) {
 			first = t
 		}
 	}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue"
@@ -76,6 +77,27 @@ func TestTimersOfTheDead(t *testing.T) {
 
 			record.Ext = p.Notes()
 		}
+	}
+}
+
+// Suspected timers with equal deadlines are tried in the order in which they were set.
+func TestEqualSuspectsKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+
+	h, p := &Host{timers: newTimers(func() int64 { return 1 }, nil)}, &process{}
+	ids := strings.Fields("h c f a g d b e")
+
+	for _, id := range ids {
+		h.putTimer(p, &timer{id: id, held: true})
+	}
+
+	for _, want := range ids {
+		res := h.attempt(p, &handoff.Effect{Request: &handoff.Request{}}, &Attempt{})
+		if got, err := DecodeTimerID(&res.Reply.Body); got != want || err != nil {
+			t.Fatalf("the next attempt is that of %q (%v), want %q", got, err, want)
+		}
+
+		h.removeTimer(p, want)
 	}
 }
 
