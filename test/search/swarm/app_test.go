@@ -47,7 +47,7 @@ func drawApp(r *rand.Rand, steps int) appFeatures {
 		f.Kinds[i] = walletKind{Sectioned: chance(r, 50), Hooked: chance(r, 40), Declares: chance(r, 70)}
 	}
 
-	if chance(r, 25) {
+	if chance(r, 20) {
 		f.Flood = pick(r, chainFlood, ringFlood, ringFlood, growingRing)
 	}
 
@@ -96,12 +96,12 @@ func drawAppPlan(seed uint64) appPlan {
 	p := plan{
 		seed: seed, release: release{version: 1, storage: pick(r, embedded, embedded, embedded, shared), automatic: true},
 		Defaults: true, Level: node.DurabilitySync, Mirrors: true, MirrorAll: true, Checkpoint: true,
-		Nodes: pick(r, 1, 2, 2, 3), Shards: pick[uint32](r, 2, 3), Passivate: chance(r, 40),
+		Nodes: pick(r, 1, 1, 1, 1, 2, 2, 2, 3), Shards: pick[uint32](r, 2, 3), Passivate: chance(r, 40),
 		Latency: pick(r, 0, time.Millisecond, 10*time.Millisecond), Backups: backupSettings{Keep: node.DefaultBackupKeep},
 	}
 	brief := slices.DeleteFunc(faults(), func(f fault) bool { return strings.HasPrefix(f.name, "long ") })
 
-	for range pick(r, 1, 1, 2) {
+	for range pick(r, 1, 1, 1, 1, 2) {
 		s := step{action: drawAction(r, appOperations(), p.setup)}
 		if chance(r, 70) {
 			s.fault = drawFault(r, brief)
