@@ -179,3 +179,37 @@ func TestTimersKeepTheirDeadlineAndOrder(t *testing.T) {
 		}
 	})
 }
+
+// A timer that replaces a due one does not inherit its place in the mailbox, ahead of an equal timer that was set earlier.
+func TestReplacedTimerKeepsTheOrder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{node.NewKind(schema.MustDefine[docket]("docket", 1),
+			node.On("plan", func(t *node.Turn, _ *docket, m docketPlan) (_ struct{}, err error) {
+				for _, name := range m.Items {
+					err = errors.Join(err, t.After(name, time.Second, docketItem{name}))
+				}
+
+				return struct{}{}, err
+			}),
+			node.On("do", func(t *node.Turn, a *docket, m docketItem) (_ struct{}, err error) {
+				a.Done = append(a.Done, m.Name)
+				if m.Name == "replan" {
+					time.Sleep(time.Millisecond) // simulated time, in which the former timer "ship" enters the mailbox
+
+					err = errors.Join(t.After("pack", 0, docketItem{"pack"}), t.After("ship", 0, docketItem{"ship"}))
+				}
+
+				return struct{}{}, err
+			}),
+			node.Query("get", func(_ *node.Turn, a *docket, _ struct{}) (docket, error) { return *a, nil }))}})
+
+		mustCall[struct{}](t, c.Node(0), "docket/1", docketPlan{[]string{"replan", "ship"}})
+		c.Advance(2 * time.Second)
+
+		got, want := mustCall[docket](t, c.Node(0), "docket/1", struct{}{}), []string{"replan", "pack", "ship"}
+		if !slices.Equal(got.Done, want) {
+			t.Errorf("the timers fired as %q, want %q", got.Done, want)
+		}
+	})
+}

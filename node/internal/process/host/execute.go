@@ -184,7 +184,13 @@ func (h *Host) dueTimer(p *process, id string) (*timer, error) {
 		return nil, fmt.Errorf("timer %q is not set: %w", id, segue.ErrNotFound)
 	case h.holds(p, t):
 		return nil, fmt.Errorf("timer %q may have crashed the previous owner; retry pending: %w", id, segue.ErrRetry)
+	case t.overtakes():
+		h.schedule(p, nil, id, h.now()+int64(refusedTimerDelay)) // in case no further turn of t is queued
+
+		return nil, fmt.Errorf("timer %q is not next: %w", id, segue.ErrNotFound)
 	default:
+		t.began = true
+
 		return t, nil
 	}
 }

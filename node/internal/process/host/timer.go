@@ -27,6 +27,7 @@ type timer struct {
 	order    uint64 // ranks timers that are due together; 0 until it is first armed
 
 	bare      bool // it came without a [timerDetail], so its cause is known only here
+	began     bool // it has had a turn, so it holds up no equal timer
 	held      bool // it is due but may have crashed a node, so it fires only once the retry is recorded
 	abandoned bool // it has crashed too many nodes, and must not run again
 }
@@ -34,6 +35,18 @@ type timer struct {
 // compare orders timers as they fire.
 func (t *timer) compare(other *timer) int {
 	return cmp.Or(cmp.Compare(t.due, other.due), cmp.Compare(t.order, other.order))
+}
+
+// overtakes reports whether an equal timer that was set earlier has yet to begin. The mailbox knows only the IDs of timers, so a turn
+// may have been queued for one that t has replaced. The lock of its process is held.
+func (t *timer) overtakes() bool {
+	for _, other := range t.p.timers {
+		if other.due == t.due && other.order < t.order && !other.began {
+			return true
+		}
+	}
+
+	return false
 }
 
 // timers fires the timers of all processes of the node from one goroutine.
