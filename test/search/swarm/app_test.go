@@ -27,7 +27,10 @@ const (
 )
 
 // applicationSeeds run without -seed.
-var applicationSeeds = []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}
+var applicationSeeds = []uint64{1, 2, 3, 4, 5, 6, 14, 16, 29, 52, 66, 67}
+
+// swarmAppSeeds are seeds of TestSwarm that draw an application.
+var swarmAppSeeds = []uint64{100007, 100063, 100430, 100700}
 
 // appFeatures describe the generated application of a seed.
 type appFeatures struct {
@@ -83,6 +86,22 @@ func withApplication(p plan) plan {
 	return p
 }
 
+func TestSomeSwarmSeedsRunApplications(t *testing.T) {
+	t.Parallel()
+
+	count := 0
+
+	for seed := range uint64(1000) {
+		if drawSwarmPlan(seed).App.Steps > 0 {
+			count++
+		}
+	}
+
+	if count < 70 || count > 130 {
+		t.Errorf("%d of 1000 seeds have an application, want about a tenth", count)
+	}
+}
+
 // An appPlan is what a seed of TestApplications stands for.
 type appPlan struct{ plan }
 
@@ -96,7 +115,7 @@ func drawAppPlan(seed uint64) appPlan {
 	p := plan{
 		seed: seed, release: release{version: 1, storage: pick(r, embedded, embedded, embedded, shared), automatic: true},
 		Defaults: true, Level: node.DurabilitySync, Mirrors: true, MirrorAll: true, Checkpoint: true,
-		Nodes: pick(r, 1, 1, 1, 1, 2, 2, 2, 3), Shards: pick[uint32](r, 2, 3), Passivate: chance(r, 40),
+		Nodes: pick(r, 1, 1, 1, 1, 1, 1, 2, 2, 2, 3), Shards: pick[uint32](r, 2, 3), Passivate: chance(r, 40),
 		Latency: pick(r, 0, time.Millisecond, 10*time.Millisecond), Backups: backupSettings{Keep: node.DefaultBackupKeep},
 	}
 	brief := slices.DeleteFunc(faults(), func(f fault) bool { return strings.HasPrefix(f.name, "long ") })

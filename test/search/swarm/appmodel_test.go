@@ -99,10 +99,11 @@ type callAnswer struct {
 }
 
 func newModel(j *journal, f appFeatures) *model {
+	empty := modelState{cells: map[string]int{}, timers: map[string]modelTimer{}}
 	m := &model{
 		appFeatures: f, journal: j, stillborn: walletName(0) + "/stillborn",
 		jobsAt: map[string][]*job{}, attempts: map[invocation][]*execution{}, letters: map[string]admin.DeadLetter{},
-		executions: []*execution{{job: &job{}, verdict: succeeded, after: modelState{cells: map[string]int{}, timers: map[string]modelTimer{}}}},
+		executions: []*execution{{job: &job{}, verdict: succeeded, after: empty}},
 	}
 
 	for i := range 2 * len(f.Kinds) {
@@ -166,7 +167,8 @@ func (m *model) finish(x *execution, v verdict, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	x.verdict, x.err, x.returned = v, err, true
+	x.verdict, x.err = v, err
+	x.returned = true
 	m.journal.tracef("execution %d is %s, ends %t: %v", x.id, v, x.ends, err)
 }
 
@@ -379,7 +381,8 @@ func (r *reckoning) checkAnswers() error {
 		}
 
 		if !truthful {
-			return fmt.Errorf("lost turn: %v has the effects %v, but its caller got execution %d and the error %q", j, effects, a.execution, fmt.Sprint(a.err))
+			return fmt.Errorf("lost turn: %v has the effects %v, but its caller got execution %d and the error %q",
+				j, effects, a.execution, fmt.Sprint(a.err))
 		}
 
 		possible[a.invocation] = true
@@ -474,7 +477,8 @@ func (r *reckoning) checkAccepted() (postponed map[string]int, _ error) {
 				postponed[j.process]++
 				money += j.amount
 			default:
-				return nil, fmt.Errorf("lost work: %v of %v is unfinished after %d attempts, and no dead letter", j, x, len(r.attempts[inv]))
+				return nil, fmt.Errorf("lost work: %v of %v is unfinished after %d attempts, and no dead letter",
+					j, x, len(r.attempts[inv]))
 			}
 		}
 	}

@@ -201,8 +201,8 @@ func newWalletKind[S any, P interface {
 	var conversions []schema.Part
 
 	for from := 1; from < r.release.version; from++ {
-		conversions = append(conversions,
-			schema.Lens(schema.Version(from), "Wallets carry their version.", schema.In("Head", schema.Convert("Version", add(1), add(-1)))))
+		conversions = append(conversions, schema.Lens(schema.Version(from), "Wallets carry their version.",
+			schema.In("Head", schema.Convert("Version", add(1), add(-1)))))
 	}
 
 	if k.Declares {
@@ -427,7 +427,9 @@ func (in *interpreter) start(j *job) error {
 	}
 
 	in.started = append(in.started, j)
-	in.after.timers[j.timer] = modelTimer{invocation: invocation{j.id, in.id}, due: in.now.Add(j.delay), order: len(in.started), last: in.id}
+	in.after.timers[j.timer] = modelTimer{
+		invocation: invocation{j.id, in.id}, due: in.now.Add(j.delay), order: len(in.started), last: in.id,
+	}
 
 	return nil
 }

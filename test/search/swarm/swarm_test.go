@@ -26,7 +26,7 @@ var (
 )
 
 // ownSeeds run without -seed.
-var ownSeeds = slices.Concat(volatileSeeds, defaultSeeds)
+var ownSeeds = slices.Concat(volatileSeeds, defaultSeeds, swarmAppSeeds)
 
 // defaultSeeds draw the defaults.
 var defaultSeeds = []uint64{7009, 7020, 7023, 7025, 7038, 7047, 7050, 7067, 7082, 7097}
