@@ -44,3 +44,42 @@ func TestDeltaWithoutItsBaseIsRefused(t *testing.T) {
 		t.Errorf("passing on a delta that was merged into nothing = %v, want %v", err, errNoBase)
 	}
 }
+
+// A process that is parked during its chunked copy then travels as one packed record.
+func TestPackedRecordSupersedesEarlierChunks(t *testing.T) {
+	t.Parallel()
+
+	type book struct{ Entries section.Map[int, []byte] }
+
+	x, owner := newTestCodec(NewKind(schema.MustDefine[book]("book", 1)))
+
+	state := new(book)
+	for i := range 300 {
+		state.Entries.Set(i, make([]byte, 4096))
+	}
+
+	owner.Create(state)
+
+	chunked, err := x.encodeChunked(owner, Checkpoint(), Envelope{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	packed, err := x.Encode(owner, Opaque(), Envelope{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r, err := packed.Root.Record(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	target := x.NewContent(owner.Addr)
+	x.Assembler(&target).AddChunks(chunked.Chunks[0])
+	target.Decode(&r)
+
+	if err := target.Load(); err != nil || target.State.(*book).Entries.Len() != 300 {
+		t.Errorf("Load() = %v, want all entries", err)
+	}
+}

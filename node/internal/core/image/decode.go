@@ -36,7 +36,7 @@ func (c *Content) Decode(r *handoff.Record) {
 		r.Residue = nil
 	}
 
-	if !c.Assembling() {
+	if !c.Assembling() || Packed(r) { // a packed record supersedes the chunks of an unfinished copy
 		c.large = nil
 	}
 }
