@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -102,19 +103,21 @@ func TestLargeProcessHasAMirror(t *testing.T) {
 func TestProcessWithoutItsMirrorIsNamed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		type note struct{ Self *note }
+		type note struct{ Seal brittle }
 
 		kinds := []node.Kind{node.NewKind(schema.MustDefine[note]("note", 1), node.Mirrors(1),
 			node.On("write", func(_ *node.Turn, n *note, _ add) (sum, error) {
-				n.Self = n
+				n.Seal = failingSoon("encode")
 
 				return sum{}, nil
 			}),
 		)}
-		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Kinds: kinds})
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 1})
 		operator := c.Node(0).Admin()
 
 		mustCall[sum](t, c.Node(0), "note/long", add{})
+		c.Advance(2 * time.Second)
+		c.Start(node.Config{Kinds: kinds})
 
 		c.Await("a node names the process", func() bool {
 			return c.Node(0).Log.Has("level=WARN", "process=note/long") || c.Node(1).Log.Has("level=WARN", "process=note/long")

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"cmp"
 	"reflect"
 	"slices"
 )
@@ -18,13 +17,16 @@ func Exact(v any) bool {
 		return false
 	}
 
-	slices.SortFunc(refs, func(a, b identity) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.plan.id, b.plan.id)) })
+	slices.Sort(refs)
 
 	return len(slices.Compact(refs)) == len(refs)
 }
 
-// references lists the maps and the possible targets of pointers in a value.
-type references []identity
+// references lists the maps and the possible targets of pointers in a value. Each is an address combined with its type's ID, since a
+// struct and its first field have the same address. A collision only makes [Exact] report false.
+type references []uint64
+
+func (r *references) add(p *plan, at uintptr) { *r = append(*r, uint64(at)^uint64(p.id)<<48) }
 
 // collect adds the references in v. It reports false if v has a custom encoding, or an empty map that would be omitted.
 func (r *references) collect(p *plan, v reflect.Value) bool {
@@ -35,9 +37,9 @@ func (r *references) collect(p *plan, v reflect.Value) bool {
 	switch {
 	case !p.shareable():
 	case p.op == opMap && !v.IsNil():
-		*r = append(*r, identity{p, v.Pointer()})
+		r.add(p, v.Pointer())
 	case p.pointee && v.CanAddr():
-		*r = append(*r, identity{p, v.UnsafeAddr()})
+		r.add(p, v.UnsafeAddr())
 	}
 
 	exact := true
@@ -54,20 +56,25 @@ func (r *references) collect(p *plan, v reflect.Value) bool {
 			exact = r.collect(p.elem, v.Index(i))
 		}
 	case opMap:
-		exact = !p.key.doubtful || !p.key.reaches((*plan).customized, map[*plan]bool{}) || v.Len() == 0
-
-		for iter := v.MapRange(); exact && p.elem.doubtful && iter.Next(); {
-			exact = r.collect(p.elem, iter.Value())
-		}
+		return v.Len() == 0 || (!p.key.doubtful && !p.elem.doubtful) || r.collectEntries(p, v)
 	case opStruct:
 		for i := 0; exact && i < len(p.fields); i++ {
 			f := &p.fields[i]
-			x := f.in(v)
-			exact = (!f.omitsMap() || x.IsNil() || x.Len() > 0) && r.collect(f.plan, x)
+			exact = (!f.omitsMap() || f.in(v).IsNil() || f.in(v).Len() > 0) && (!f.plan.doubtful || r.collect(f.plan, f.in(v)))
 		}
 	case opOpaque, opCodec:
 		return false
 	case opBool, opInt, opUint, opFloat32, opFloat64, opString, opBytes, opByteArray, opTime:
+	}
+
+	return exact
+}
+
+func (r *references) collectEntries(p *plan, v reflect.Value) bool {
+	exact := !p.key.doubtful || !p.key.reaches((*plan).customized, map[*plan]bool{})
+
+	for iter := v.MapRange(); exact && p.elem.doubtful && iter.Next(); {
+		exact = r.collect(p.elem, iter.Value())
 	}
 
 	return exact

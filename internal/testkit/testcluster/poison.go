@@ -54,8 +54,9 @@ func Poison(ctx context.Context, operator *admin.Client, process, text string) e
 }
 
 func addPoisoned(out *backupfile.Writer, p backupfile.Process, text string) error {
+	reason := fmt.Sprintf("%s panicked: %s%s: %v", wiretext.HandlerCrash("any"), text, wiretext.StateKept, segue.ErrPoisoned)
 	r := handoff.Record{Kind: p.Address.Kind, Codec: handoff.CodecLost, Ext: map[string][]byte{
-		handoff.ExtPoisoned: fmt.Appendf(nil, "%s panicked: %s%s: %v", wiretext.HandlerCrash("any"), text, wiretext.StateKept, segue.ErrPoisoned),
+		handoff.ExtPoisoned: []byte(reason),
 		"half-changed":      p.Record,
 	}}
 

@@ -206,12 +206,12 @@ func TestUnencodableTurnIsNotAcknowledged(t *testing.T) {
 			node.Query("get", func(_ *node.Turn, s *sealed, _ none) (counter, error) { return counter{s.N}, nil }))}})
 
 		for _, broken := range []bool{false, true, false, true} {
-			if _, err := node.Call[none](t.Context(), n.Node, "c/k", set{broken}); errors.Is(err, segue.ErrStorage) != broken {
+			if _, err := node.Call[none](t.Context(), n.Node, "c/k", set{broken}); (err != nil) != broken {
 				t.Fatalf("set(%v): %v", broken, err)
 			}
 		}
 
-		wantError(t, n, "k", "get", segue.ErrStorage)
-		expect(t, s.reboot(n), "k", "get", 3)
+		expect(t, n, "k", "get", 2)
+		expect(t, s.reboot(n), "k", "get", 2)
 	})
 }

@@ -5,7 +5,6 @@ package service_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -83,7 +82,7 @@ func TestPassiveChainWithAGapKeepsItsStart(t *testing.T) {
 	}
 }
 
-// The store's state is older than the acknowledged one, so it must not replace the half-changed state.
+// The store's state is older than the acknowledged one, so a turn must not be undone from there.
 func TestPanicDoesNotReloadARewoundState(t *testing.T) {
 	for name, turn := range map[string]time.Duration{"before the repair": 0, "during the repair": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -106,11 +105,7 @@ func TestPanicDoesNotReloadARewoundState(t *testing.T) {
 				s.Advance(5 * time.Second)
 				n = s.reboot(n)
 
-				d, err := s.Admin().GetProcess(t.Context(), segue.Address{Kind: "c", Key: "k"})
-				if err != nil || string(d.State) != `{"N":2}` || !errors.Is(ask(t, n, "k", "get"), segue.ErrPoisoned) {
-					t.Fatalf("the process is %s with %s, %v; want it poisoned with 2", d.Condition, d.State, err)
-				}
-
+				expect(t, n, "k", "get", 2)
 				s.wantNoLosses()
 			})
 		})

@@ -109,12 +109,17 @@ func TestPanickingQueryIsRecovered(t *testing.T) {
 		expect(t, n, "a", "add", 1)
 
 		for i, message := range []string{"peek", "panic", "peek"} {
-			if err := ask(t, n, "a", message); !errors.Is(err, segue.ErrPoisoned) || errors.Is(err, segue.ErrPanicRecovered) != (i == 0) {
+			recovered := i < 2
+			if !recovered {
+				must(t, testcluster.Poison(t.Context(), n.Admin(), "c/a", "a bug"))
+			}
+
+			if err := ask(t, n, "a", message); !errors.Is(err, segue.ErrPoisoned) || errors.Is(err, segue.ErrPanicRecovered) != recovered {
 				t.Errorf("call %d: %v", i, err)
 			}
 
 			p := problem(t, n, http.MethodPost, "a/"+message)
-			if p.Code != segue.ErrPoisoned.Code() || p.Recovered != (i == 0) || p.Recovered == strings.Contains(p.Title, "poisoned") {
+			if p.Code != segue.ErrPoisoned.Code() || p.Recovered != recovered || p.Recovered == strings.Contains(p.Title, "poisoned") {
 				t.Errorf("request %d: %+v", i, p)
 			}
 		}

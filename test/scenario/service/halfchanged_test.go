@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -30,30 +32,28 @@ type (
 	}
 )
 
-func balanced(total int64, entries int) error {
-	if total != int64(entries) {
-		return errors.New("the total differs from the entries")
-	}
-
-	return nil
-}
-
-// book adds entries, and panics on request before it has counted them.
+// book adds entries, and does not count those of a turn that 0.7.0 would have ended with a panic.
 func book(total *int64, entries *section.Map[int, string], m journalEntry) counter {
 	for range m.Pages {
 		entries.Set(entries.Len(), strings.Repeat("x", 1000))
 	}
 
-	if m.Panics {
-		panic("a bug")
+	if !m.Panics {
+		*total += int64(m.Pages)
 	}
-
-	*total += int64(m.Pages)
 
 	return counter{*total}
 }
 
-func ledgerReleases() (former, next node.Config) {
+// ledgerReleases returns two releases whose invariant holds unless it is waived.
+func ledgerReleases(waived *atomic.Bool) (former, next node.Config) {
+	balanced := func(total int64, entries int) error {
+		if total != int64(entries) && !waived.Load() {
+			return errors.New("the total differs from the entries")
+		}
+
+		return nil
+	}
 	v1 := schema.MustDefine[ledger]("c", 1, schema.Validate(func(l ledger) error { return balanced(l.Total, l.Entries.Len()) }))
 	v2 := schema.MustDefine[labeledLedger]("c", 2, schema.Lens(1, "Ledgers have a label.", schema.Add("Label", "")),
 		schema.Validate(func(l labeledLedger) error { return balanced(l.Total, l.Entries.Len()) }))
@@ -102,13 +102,14 @@ func wantHalfChanged(s *site, version uint32, entries int) admin.ProcessDetail {
 	return d
 }
 
-// Without any copy, the state of a panic survives a rollback and a restart, until an operator corrects it.
+// The state that 0.7.0 kept at a panic survives a rollback and a restart, until an operator corrects it.
 func TestHalfChangedStateIsKept(t *testing.T) {
 	for name, entries := range map[string]int{"small": 3, "in chunks": 400} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
 				s.volatile = true
-				former, next := ledgerReleases()
+				waived := new(atomic.Bool)
+				former, next := ledgerReleases(waived)
 				old, bad := s.start(former), s.start(next)
 
 				ro, err := s.Admin().StartRollout(t.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
@@ -118,10 +119,15 @@ func TestHalfChangedStateIsKept(t *testing.T) {
 				_, err = bookAt(t, old, journalEntry{Pages: entries - 1})
 				must(t, err)
 
-				for range 2 { // the second call is refused
-					if _, err := bookAt(t, old, journalEntry{Pages: 1, Panics: true}); !errors.Is(err, segue.ErrPoisoned) {
-						t.Fatalf("a panic returned %v", err)
-					}
+				waived.Store(true)
+
+				_, err = bookAt(t, old, journalEntry{Pages: 1, Panics: true})
+				must(t, err)
+				must(t, testcluster.Poison(t.Context(), s.Admin(), ledgerAddress.String(), "a bug"))
+				waived.Store(false)
+
+				if _, err := bookAt(t, old, journalEntry{Pages: 1}); !errors.Is(err, segue.ErrPoisoned) {
+					t.Fatalf("a call to the poisoned ledger returned %v", err)
 				}
 
 				wantHalfChanged(s, 2, entries)

@@ -4,7 +4,6 @@ package service_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -55,7 +54,7 @@ func TestIdleStatesArePacked(t *testing.T) {
 			packingKind("inline", nil, node.NonBlocking()),
 			packingKind("expiring", nil, node.ExpireIdle(time.Minute)),
 			packingKind("kept", nil, node.KeepDecoded()),
-			packingKind("checked", []schema.Part{schema.Validate(func(packingList) error { return errors.New("never valid") })}),
+			packingKind("checked", []schema.Part{schema.Validate(func(packingList) error { return nil })}),
 			packingKind("hooked", nil, node.OnActivate(func(context.Context, string, *packingList) (func(node.Reason), error) {
 				return func(node.Reason) {}, nil
 			})),

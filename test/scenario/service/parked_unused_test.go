@@ -3,6 +3,7 @@
 package service_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ func TestUnusedParkedProcessDegradesTheStatus(t *testing.T) {
 	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
 		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
 
-		former, next := ledgerReleases()
+		former, next := ledgerReleases(new(atomic.Bool))
 		former.Checkpoint = false
 		s.start(former)
 		owner := s.start(next)

@@ -70,18 +70,15 @@ func TestPatchDoesNotSplitSharedPointers(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		n := testcluster.Volatile(seguetest.New(t)).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{
-			node.NewKind(schema.MustDefine[pair]("plain", 1), link, linked),
 			node.NewKind(schema.MustDefine[pair]("relinked", 1, relink), link, linked),
 		}})
 
-		for process, want := range map[string]error{"plain/a": segue.ErrRefused, "relinked/a": nil} {
-			before, _ := node.Call[bool](t.Context(), n.Node, process, tick{})
-			_, err := n.Admin().PatchProcess(t.Context(), admin.PatchRequest{Process: process, Patch: []byte(`{"N": 5}`)})
-			after, _ := node.Call[bool](t.Context(), n.Node, process, tick{})
+		before, _ := node.Call[bool](t.Context(), n.Node, "relinked/a", tick{})
+		_, err := n.Admin().PatchProcess(t.Context(), admin.PatchRequest{Process: "relinked/a", Patch: []byte(`{"N": 5}`)})
+		after, _ := node.Call[bool](t.Context(), n.Node, "relinked/a", tick{})
 
-			if !errors.Is(err, want) || !before || !after {
-				t.Errorf("patch of %s = %v, want %v; shared before %v, after %v", process, err, want, before, after)
-			}
+		if err != nil || !before || !after {
+			t.Errorf("patch = %v; shared before %v, after %v", err, before, after)
 		}
 	})
 }

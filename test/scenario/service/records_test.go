@@ -115,7 +115,7 @@ func TestPoisonedProcessStaysPoisoned(t *testing.T) {
 				n := c.Start(cfg)
 
 				add(t, n, "k", 1)
-				wantError(t, n, "k", "panic", segue.ErrPoisoned)
+				must(t, testcluster.Poison(t.Context(), n.Admin(), "c/k", "a bug"))
 
 				for range 2 { // the second checkpoint is written from the restored record
 					if err := c.Stop(n); err != nil {

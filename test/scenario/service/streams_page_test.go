@@ -70,7 +70,7 @@ func TestPages(t *testing.T) {
 			must(t, err)
 		}
 
-		v.say.Call(t.Context(), n.Node, "x3", say{Text: "panic"})
+		must(t, testcluster.Poison(t.Context(), n.Admin(), "room/x3", "a bug"))
 
 		var got []string
 

@@ -85,11 +85,7 @@ func TestFaultsAreVisibleUntilRepaired(t *testing.T) {
 		defer unblock()
 
 		expect(t, n, "broken", "add", 1)
-
-		if ask(t, n, "broken", "panic") == nil {
-			t.Fatal("a panic returned no error")
-		}
-
+		must(t, testcluster.Poison(t.Context(), n.Admin(), "c/broken", "a bug"))
 		expect(t, n, "sender", "send", 0)
 
 		var calls sync.WaitGroup

@@ -128,10 +128,6 @@ func (c *Content) loadDeferred() error {
 	b.state = append(b.state[:0], c.encoded...)
 
 	state, err := c.kind.State.Decode(b.state)
-	if err != nil && c.kind.plain { // a handler may have broken the invariant; that must not fail a process that has not moved
-		state, err = c.kind.State.DecodeFrom(&schema.Ctx{Share: schema.Ordinary}, b.state, c.kind.State.Head())
-	}
-
 	if err != nil {
 		return fmt.Errorf("decode state: %w", err)
 	}

@@ -27,7 +27,10 @@ func populate(t *testing.T, n *seguetest.Node) {
 	call(t, n, "account/sections", fill{Items: 3})
 	call(t, n, "account/timer", later{Seconds: 600})
 	call(t, n, "account/poisoned", deposit{1})
-	node.Call[view](t.Context(), n.Node, "account/poisoned", crash{})
+
+	if err := testcluster.Poison(t.Context(), n.Admin(), "account/poisoned", "crash"); err != nil {
+		t.Fatal(err)
+	}
 
 	_, err1 := node.CallOnce[view](t.Context(), n.Node, "payment", "account/paid", deposit{5})
 	_, err2 := node.CallOnce[view](t.Context(), n.Node, "payment", "account/ended", deposit{5})

@@ -224,7 +224,7 @@ func TestReplaceSelected(t *testing.T) {
 		call(t, n, account(1), later{Seconds: 5})
 		call(t, n, account(12), end{})
 
-		if _, err := node.Call[view](t.Context(), n.Node, account(10), crash{}); !errors.Is(err, segue.ErrPoisoned) {
+		if err := testcluster.Poison(t.Context(), n.Admin(), account(10), "crash"); err != nil {
 			t.Fatal(err)
 		}
 
