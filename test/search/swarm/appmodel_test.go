@@ -347,7 +347,7 @@ func (r *reckoning) checkEffects() error {
 			continue
 		}
 
-		if forgotten := x.job.via == byHandler && x.now.Sub(same[0].now) >= handoff.Retention; !forgotten {
+		if forgotten := x.job.via == byHandler && x.now.Sub(same[0].now) >= handoff.IDRetention; !forgotten {
 			return fmt.Errorf("doubled turn: %v took effect after %v", x, same[0])
 		}
 	}
