@@ -81,6 +81,7 @@ func TestReusedRequestIDIsRefused(t *testing.T) {
 		kinds := []node.Kind{depositKind(node.WithLimits(handoff.Limits{OnceReplies: 1000}))}
 		c := newNodes(t, node.Config{Kinds: kinds, Shards: 2}, node.Config{Release: "1.1.0", Kinds: kinds})
 		older, newer := c.Node(0), c.Node(1)
+		wantAdd(t, older, "counter/error", 1, 1) // its failed deposit adds nothing
 
 		check := func(n *testcluster.Node) {
 			t.Helper()
