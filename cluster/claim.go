@@ -9,7 +9,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
-	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
@@ -129,9 +128,7 @@ func (j *joiner) acceptName(release string, err error) error {
 //
 // Kept for 0.7.0: as the leader, it answers no claim.
 func (j *joiner) avoidPreviousVersion() error {
-	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
-		return m.Meta.ProtoMax < j.c.protocols.max && m.Meta.Release == j.cfg.Claim.Given && m.Meta.Release == j.cfg.Name.Release
-	}) {
+	if j.cfg.Claim.Given == j.cfg.Name.Release && j.c.RunsPreviousVersion(j.cfg.Name.Release) {
 		return &RebuiltError{Release: j.cfg.Claim.Rebuilt()}
 	}
 

@@ -59,6 +59,13 @@ func (c *Cluster) olderPeers() []gossip.Member {
 	})
 }
 
+// RunsPreviousVersion reports whether gossip lists a node of a release that is built with the previous version of Segue.
+func (c *Cluster) RunsPreviousVersion(release string) bool {
+	return slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool {
+		return m.Meta.ProtoMax < c.protocols.max && m.Meta.Release == release
+	})
+}
+
 // olderMembers returns the members that [Cluster.olderPeers] shows to be running.
 func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) {
 	for _, peer := range c.olderPeers() {

@@ -219,6 +219,7 @@ func (h *Host) report(t *Turn, e *handoff.Effect, o *outcome) {
 
 	switch {
 	case t.peekExtras().fired.note.failures > 0:
+		h.Trial().noteRetry(t, e, o)
 	case o.err == nil:
 		h.observers.succeeded(p, m.ID)
 	case t.panicked:

@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -16,8 +17,10 @@ type Trial struct {
 	Rollout segue.Revision // that began the trial
 	// Options returns the options of the former release's kinds, or nil if they are unknown.
 	Options func() map[string]kind.Options
-	mu      sync.Mutex        // guards the field below
-	early   map[string]uint64 // by kind; see [Trial.EarlyExpiries]
+	PiledUp atomic.Pointer[string]    // the handler that has reached [PileUp], or nil
+	mu      sync.Mutex                // guards the fields below
+	early   map[string]uint64         // by kind; see [Trial.EarlyExpiries]
+	failing map[string]map[cause]bool // by handler; see [Trial.noteRetry]
 }
 
 // Trial returns nil unless this release is on trial.
@@ -26,7 +29,7 @@ func (h *Host) Trial() *Trial { return h.trial.Load() }
 // SetTrial begins a trial, or ends it if t is nil. The host then carries out what it has put off.
 func (h *Host) SetTrial(t *Trial) {
 	if t != nil {
-		t.early = map[string]uint64{}
+		t.early, t.failing = map[string]uint64{}, map[string]map[cause]bool{}
 	}
 
 	if h.trial.Swap(t) != nil {

@@ -3,6 +3,7 @@ package approval
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/shard/rights"
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/process/host"
@@ -19,12 +21,41 @@ import (
 // successorWait is how long a trial outlasts a superseded rollout if no other one starts. It covers the successor's checks and hooks.
 const successorWait = time.Hour
 
-// RunTrial ends a trial whose [successorWait] has passed, which no log entry announces. It returns when ctx is done.
+// RunTrial acts on the events of a trial that no log entry announces: the end of its [successorWait], and retries that pile up. It
+// returns when ctx is done.
 func (g *Guard) RunTrial(ctx context.Context) {
-	for clock.Pause(ctx, time.Minute) {
-		if g.Lifecycle.Driver() != nil && g.Host.Trial() != nil {
+	for clock.Pause(ctx, time.Second) {
+		if trial := g.Host.Trial(); trial != nil && g.Lifecycle.Driver() != nil {
 			g.Cluster.Table(g.followTrial)
+			g.stopPileUp(ctx, trial)
 		}
+	}
+}
+
+// stopPileUp rolls back an upgrade in which a handler rejects timers or sent messages with an undeclared error.
+//
+// Kept for 0.7.0: it drops them, whereas their retries would fill the process and block its senders.
+func (g *Guard) stopPileUp(ctx context.Context, trial *host.Trial) {
+	handler := trial.PiledUp.Load()
+	if handler == nil || !g.Cluster.RunsPreviousVersion(trial.Former) {
+		return
+	}
+
+	reason := fmt.Sprintf("handler %s keeps rejecting %d or more timers or sent messages, which Segue 0.7.0 drops and this version "+
+		"retries; declare its error with node.Errors, or give the handler a policy with node.Retry", *handler, host.PileUp)
+
+	var cmd ownership.RolloutAdvance
+
+	g.Cluster.Table(func(t *ownership.Table) {
+		cmd, _ = rollout.Abort(t, trial.Rollout, reason, g.Lifecycle.Time().UnixMilli())
+	})
+
+	if cmd.Phase == ownership.Aborting { // otherwise it has turned back, or no node can take the shards
+		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+		defer cancel()
+
+		cmd.Phase = ownership.RollingBack  // as after a failed gate, since no operator has asked
+		_, _ = g.Cluster.Propose(ctx, cmd) // after a failure, the next call tries again
 	}
 }
 
