@@ -29,10 +29,10 @@ var opClaim = op[claimBody, string]{code: codeClaim}
 
 // A claimBody is part of the wire format.
 type claimBody struct {
-	Claim  builds.Claim  `msgpack:"c"`
-	Stored bool          `msgpack:"s"` // the sender has a shared store
-	Read   bool          `msgpack:"r"` // it has read Former there
-	Former []notes.Built `msgpack:"f"`
+	Claim   builds.Claim      `msgpack:"c"`
+	Storage ownership.Storage `msgpack:"s"`
+	Read    bool              `msgpack:"r"` // the sender has read Former in its shared store
+	Former  []notes.Built     `msgpack:"f"`
 }
 
 // serveClaim handles opClaim on the leader.
@@ -43,13 +43,15 @@ func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *claimBody) 
 
 	needsFormer := false
 
-	c.machine.View(func(t *ownership.Table) { needsFormer = q.Stored && !q.Read && builds.NeedsFormer(t) })
+	c.machine.View(func(t *ownership.Table) {
+		needsFormer = q.Storage == ownership.StorageShared && !q.Read && builds.NeedsFormer(t)
+	})
 
 	if err := c.whyUnformed(); err != nil || needsFormer {
 		return new(""), err
 	}
 
-	release, err := c.recordBuild(ctx, q.Claim, builds.View{Stored: q.Stored, Former: q.Former})
+	release, err := c.recordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
 
 	return &release, err
 }
@@ -79,7 +81,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 		return nil
 	}
 
-	release, err := opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Stored: j.cfg.FormerBuilds != nil})
+	release, err := opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
@@ -90,7 +92,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
 		}
 
-		release, err = opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Stored: true, Read: true, Former: former})
+		release, err = opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
 	}
 
 	return j.acceptName(release, err)
@@ -143,7 +145,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 		return nil
 	}
 
-	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Stored: j.cfg.FormerBuilds != nil})); err != nil {
+	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Storage: j.cfg.Storage})); err != nil {
 		return fmt.Errorf("record the build: %w", err)
 	}
 

@@ -41,16 +41,16 @@ const joinTime = 2 * time.Minute
 type View struct {
 	Table *ownership.Table
 	Now   time.Time
-	// Stored is set if the claimant has a shared store. Former then has the releases of earlier clusters on it, if [NeedsFormer].
-	Stored bool
-	Former []notes.Built
+	// Storage is the claimant's. If it is shared, Former has the releases of earlier clusters on it, if [NeedsFormer].
+	Storage ownership.Storage
+	Former  []notes.Built
 	// Joined is set if the claimant is a member already, so that a host with its name is no sign of another build.
 	Joined bool
 }
 
 // NeedsFormer reports whether the list of builds may lack those that a shared store has.
 func NeedsFormer(t *ownership.Table) bool {
-	return !slices.ContainsFunc(notes.Builds.Read(t).Value, func(b notes.Built) bool { return b.Stored })
+	return !slices.ContainsFunc(notes.Builds.Read(t).Value, func(b notes.Built) bool { return b.Storage == ownership.StorageShared })
 }
 
 // Resolve returns the release of a claim, and the list of builds that records it.
@@ -75,7 +75,7 @@ func (v View) Resolve(c Claim) (release string, list []notes.Built) {
 		}
 	}
 
-	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, At: v.Now.UnixMilli(), Stored: v.Stored}
+	own := notes.Built{Release: c.Release, Given: c.Given, Commit: c.Build.Commit, At: v.Now.UnixMilli(), Storage: v.Storage}
 	own.IDs = map[string]string{c.Build.Platform: c.Build.ID}
 
 	switch {

@@ -3,7 +3,7 @@ package ownership
 // A Storage says where a node stores the state of its durable processes.
 type Storage uint8
 
-// The types of storage. The numbers are part of the wire format.
+// The types of storage, from the least protective. The numbers are part of the wire format.
 const (
 	StorageNone   Storage = iota
 	StorageLocal          // in the node's data directory, so its shards wait for it while it is down

@@ -39,9 +39,9 @@ type Built struct {
 	Release string            `json:"release"`
 	Given   string            `json:"given"` // the name that their program and its settings give
 	Commit  string            `json:"commit,omitempty"`
-	IDs     map[string]string `json:"ids"`              // by platform; empty if the builds are unknown
-	At      int64             `json:"at,omitempty"`     // of the latest new build, in Unix milliseconds
-	Stored  bool              `json:"stored,omitempty"` // that build has a shared store
+	IDs     map[string]string `json:"ids"`               // by platform; empty if the builds are unknown
+	At      int64             `json:"at,omitempty"`      // of the latest new build, in Unix milliseconds
+	Storage ownership.Storage `json:"storage,omitempty"` // of that build
 }
 
 // JoinedOnTrial reports whether a member with automatic rollouts joined after the bake of a rollout, in its extended trial. The

@@ -30,7 +30,7 @@ const (
 var applicationSeeds = []uint64{1, 2, 3, 4, 5, 6, 14, 16, 29, 52, 66, 67}
 
 // swarmAppSeeds are seeds of TestSwarm that draw an application.
-var swarmAppSeeds = []uint64{100007, 100063, 100430, 100700}
+var swarmAppSeeds = []uint64{100007, 100063, 100430, 100549, 100700}
 
 // appFeatures describe the generated application of a seed.
 type appFeatures struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -53,9 +54,10 @@ func (w *Writer) Storage() *handoff.Storage {
 
 // Refusal returns why the state of one member must not go to another, or nil. State may leave a shared store or
 // lose its durability only if an operator has asked for that, by an explicit setting or by returning to the former
-// release.
+// release with the storage that it had.
 func (p *Peers) Refusal(t *ownership.Table, from, to *ownership.Member) error {
-	rollback := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release })
+	rollback := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release }) &&
+		!slices.ContainsFunc(notes.Builds.Read(t).Value, func(b notes.Built) bool { return b.Release == to.Release && b.Storage > to.Storage })
 
 	switch {
 	case from.Storage == ownership.StorageNone, from.Storage == to.Storage:
