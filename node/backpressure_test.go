@@ -87,6 +87,15 @@ func withDepots(t *testing.T, test func(t *testing.T, c *nodes, closed *atomic.B
 	})
 }
 
+func wantWaitingInStatus(t *testing.T, c *nodes, want bool) {
+	t.Helper()
+
+	s, err := c.Node(0).Admin().Status(t.Context())
+	if err != nil || strings.Contains(fmt.Sprint(s), "waiting for a full process of kind depot") != want {
+		t.Errorf("the status is %+v (%v); it should report waiting messages: %t", s, err, want)
+	}
+}
+
 // The outage outlasts the attempts of the relay.
 func TestFullQueueHoldsUpARelayAndThenItsCallers(t *testing.T) {
 	withDepots(t, func(t *testing.T, c *nodes, closed *atomic.Bool) {
@@ -109,9 +118,11 @@ func TestFullQueueHoldsUpARelayAndThenItsCallers(t *testing.T) {
 			t.Errorf("%d parcels were accepted, want 20, which fill two queues", accepted)
 		}
 
+		wantWaitingInStatus(t, c, true)
 		closed.Store(false)
 		c.Advance(time.Minute)
 		wantSum(t, c.Node(0), "depot/closed", accepted)
+		wantWaitingInStatus(t, c, false)
 	})
 }
 

@@ -278,6 +278,7 @@ func newMonitor(b Below, backups *backup.Service, rewriter *rewrite.Service, che
 		check.Source(),
 		health.ClockSkew(c.Time),
 		{Name: "disk", Stalled: b.Storage.Reserve.Warning},
+		{Name: "outboxes", Stalled: b.Calls.Outbox.Stalled},
 		{Name: "restore", Stalled: backups.Stalled},
 		{Name: "sizes", Stalled: b.Process.Limiter.Unwritable.Stalled},
 		{Name: "timers", Stalled: deferred.Stalled},

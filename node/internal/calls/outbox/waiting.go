@@ -2,7 +2,9 @@ package outbox
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +28,8 @@ type Waiting struct {
 	Count    int    `msgpack:"n"`
 	Since    int64  `msgpack:"a"` // the first attempt on this node, in Unix milliseconds
 	Reason   string `msgpack:"r"`
+
+	full bool // the receiver has no room
 }
 
 // Compare orders by sender and receiver.
@@ -76,6 +80,18 @@ func (ob *Service) Waiting() []Waiting {
 	slices.SortFunc(list, func(a, b Waiting) int { return a.Compare(&b) })
 
 	return list
+}
+
+// Stalled implements health.Source: it reports the senders that a full receiver holds up.
+func (ob *Service) Stalled(context.Context, time.Duration) string {
+	list := slices.DeleteFunc(ob.Waiting(), func(w Waiting) bool { return !w.full })
+	if len(list) == 0 {
+		return ""
+	}
+
+	to, _ := segue.ParseAddress(list[0].Receiver) // valid, because the message has reached an owner
+
+	return fmt.Sprintf(`sent messages are waiting for a full process of kind %s; "segue trouble" shows why`, to.Kind)
 }
 
 // undefined reports whether a delivery failed for lack of a handler that no other member has either.

@@ -214,7 +214,7 @@ func (c *worker) reportWaiting(ctx context.Context, d *delivery, err error) {
 	reason, _ := wiretext.CutWaitsFor(err.Error())
 	c.svc.waiting.set(route{c.from, d.to}, &Waiting{
 		Sender: c.from.String(), Receiver: d.to, Message: d.rest[0].Request.Body.Name, Count: c.active[d.to],
-		Since: d.retry.began.UnixMilli(), Reason: wire.Clip(reason, host.MaxDeadReason),
+		Since: d.retry.began.UnixMilli(), Reason: wire.Clip(reason, host.MaxDeadReason), full: errors.Is(err, segue.ErrMailboxFull),
 	})
 
 	if !d.warned {

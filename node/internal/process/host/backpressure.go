@@ -160,7 +160,8 @@ func (h *Host) backpressure(t *Turn, e *handoff.Effect, err error) (_ handoff.Ra
 	switch held := p.held(); {
 	case full != nil && errors.Is(err, segue.ErrMailboxFull) && (!full.cycle || (!sent && !asks.fired.holdsMessage())):
 	case sent && (held.count >= maxHeld || held.bytes >= maxHeldBytes):
-		err = fmt.Errorf("%s holds %d messages of %d bytes for retries, and this one failed too: %w", p.Addr, held.count, held.bytes, err)
+		err = fmt.Errorf("%s holds %d messages of %d bytes for retries; fix the handler, or declare its error with node.Errors: %w",
+			p.Addr, held.count, held.bytes, err)
 	default:
 		return handoff.Ran{}, false
 	}
