@@ -32,6 +32,7 @@ type specimen struct {
 	Sparse  map[string]int `msgpack:",omitempty"`
 	List    []int          `msgpack:",omitempty"`
 	Tail    []int
+	Words   [2][]string
 	At      time.Time
 	Any     any
 	Next    *specimen
@@ -54,6 +55,8 @@ var specimenEdits = map[string]struct {
 		s.A, s.B = new("a"), new("a")
 		s.Rows, s.Sparse = []map[string]int{{}, {}, nil, nil}, map[string]int{"a": 1}
 		s.Tail = []int{1, 2}
+		s.Words[0] = []string{"a"}
+		s.Words[1] = s.Words[0]
 		s.List, s.At = s.Tail[:0], time.Now()
 		s.Any, s.Rounded = map[string]any{"a": []any{1, "b"}}, &rounded{20}
 	}},

@@ -23,26 +23,30 @@ func Compare(original, decoded any) error {
 }
 
 type comparer struct {
-	seen  map[identity]sighting
-	field string // the name of the struct field being compared, for errors
+	seen    map[identity]sighting
+	field   string // the name of the struct field being compared, for errors
+	pointed bool   // a pointer leads to the next value
 }
 
 // A sighting is the first visit to memory that can be shared.
 type sighting struct {
 	original, decoded reflect.Value // pointers or maps, kept alive so that their addresses are not reused
 	field             string
+	referenced        bool // see [comparer.alias]
 }
 
 func changed(format string, args ...any) error { return refuse(Changed, -1, format, args...) }
 
-// alias checks that references which are equal in the original are equal in the copy.
+// alias checks that references which are equal in the original are equal in the copy. Slices may share an array, so one of two
+// sightings must come from a pointer or be that of a map.
 func (c *comparer) alias(p *plan, a, b reflect.Value) error {
-	id := identity{p, a.Pointer()}
+	id, referenced := identity{p, a.Pointer()}, c.pointed || a.Kind() == reflect.Map
+	c.pointed = false
 
 	first, ok := c.seen[id]
 	if !ok {
-		c.seen[id] = sighting{a, b, c.field}
-	} else if first.decoded.Pointer() != b.Pointer() {
+		c.seen[id] = sighting{a, b, c.field, referenced}
+	} else if (referenced || first.referenced) && first.decoded.Pointer() != b.Pointer() {
 		return changed("a %v is shared with field %s and would become a copy; store a key instead, or relink it in schema.AfterLoad",
 			a.Type(), first.field)
 	}
@@ -122,6 +126,8 @@ func (c *comparer) indirect(p *plan, a, b reflect.Value) error {
 	case a.IsNil() || b.IsNil() || a.Elem().Type() != b.Elem().Type():
 		return changed("the %v would change its value", p.typ)
 	case p.op == opPointer:
+		c.pointed = p.elem.size > 0
+
 		return c.value(p.elem, a.Elem(), b.Elem())
 	}
 
