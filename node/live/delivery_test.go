@@ -33,6 +33,19 @@ func TestPagesGetTheLastEvent(t *testing.T) {
 	})
 }
 
+func TestTheLastTurnEvictsAMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.say("lobby", line{Text: "hi"})
+
+		founder := s.open("founder").send("follow", theChat)
+		founder.expect("hi")
+		s.ban("founder", secret)
+		founder.expect("not_found")
+	})
+}
+
 // A browser closes a socket on invalid UTF-8, and would meet the same event after each reconnect.
 func TestPagesGetOnlyValidUTF8(t *testing.T) {
 	t.Parallel()

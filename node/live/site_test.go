@@ -99,6 +99,10 @@ func rooms() node.Kind {
 			r.Banned = append(r.Banned, l.To)
 			r.Members.Evict(t, l.To)
 
+			if l.To == "founder" {
+				t.End()
+			}
+
 			return struct{}{}, chat.Append(t, r, line{Text: l.Text})
 		}),
 		say.On(func(t *node.Turn, r *room, l line) (line, error) {

@@ -28,7 +28,13 @@ type outcome struct {
 func (t *Turn) refusal(why string, err error) outcome {
 	err = fmt.Errorf("%s: %q had no effect, because %s: %w", t.p.Addr, t.handler.Name, why, err)
 
-	return outcome{err: err, refusal: err}
+	// An invariant or a conversion may wrap any error of Segue, but routers and gateways act on the code.
+	code := segue.ErrInternal.Code()
+	if errors.Is(err, segue.ErrTooLarge) {
+		code = segue.ErrTooLarge.Code()
+	}
+
+	return outcome{err: err, refusal: segue.FromCode(code, err.Error())}
 }
 
 // background reports whether a turn has no caller to receive its error.
@@ -151,6 +157,12 @@ func temporary(err error) segue.Code {
 
 // commit carries out what a turn has asked for.
 func (h *Host) commit(t *Turn, e *handoff.Effect) {
+	if t.peekExtras().evicted { // first, or an evicted member could read the events of a turn that ends the process
+		t.p.mu.Lock()
+		t.p.Restamp(image.Eviction)
+		t.p.mu.Unlock()
+	}
+
 	h.observers.ending(t)
 	h.install(t.p, t.state)
 	h.applyTurn(t, e)
@@ -238,7 +250,7 @@ func (h *Host) report(t *Turn, e *handoff.Effect, o *outcome) {
 // applyTurn adds the messages and timers of a committed turn to its process, or ends that.
 func (h *Host) applyTurn(t *Turn, e *handoff.Effect) {
 	p, asks := t.p, t.peekExtras()
-	if len(asks.sent)+len(asks.set) == 0 && asks.fired.timer == nil && !asks.evicted && !t.ended {
+	if len(asks.sent)+len(asks.set) == 0 && asks.fired.timer == nil && !t.ended {
 		return // the common case, which needs neither the lock nor the clock
 	}
 
@@ -247,10 +259,6 @@ func (h *Host) applyTurn(t *Turn, e *handoff.Effect) {
 
 	if p.dropped {
 		return
-	}
-
-	if asks.evicted {
-		p.Restamp(image.Eviction)
 	}
 
 	if len(asks.sent) > 0 {
