@@ -85,7 +85,12 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 	}()
 	defer h.recoverPanic(p, "the loader", &err)
 
-	return p.kind.Load(ctx, p.Addr.Key)
+	state, err = p.kind.Load(ctx, p.Addr.Key)
+	if err == nil {
+		err = p.kind.State.Valid(state) // otherwise the process could not be read again
+	}
+
+	return state, err
 }
 
 // loadFailed treats a declared error as the answer to a call, and any other as temporary.

@@ -150,7 +150,16 @@ func (h *Host) retry(t *Turn, e *handoff.Effect, err error) handoff.Ran {
 		note.failures = policy.Attempts - 1
 	}
 
-	if t.exists || !last { // only a process that exists can have timers
+	// Only a process that exists can have timers, but one with an invalid initial state could not be read again.
+	if !t.exists && !last && t.snapshot.Check(&p.Content, t.state) != nil {
+		if full := p.admitDeadLetter(); full != nil {
+			return skip(full)
+		}
+
+		last = true
+	}
+
+	if t.exists || !last {
 		h.install(p, t.state)
 	}
 
