@@ -39,14 +39,19 @@ func (h *Host) resumeIdle(p *process, idle time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	s.keepLastUse(p.Addr, h.now()-int64(min(idle, never)))
+}
+
+// keepLastUse keeps a time for the next resident of a process. The lock of s is held.
+func (s *residentSet) keepLastUse(addr segue.Address, used int64) {
 	if s.lastUsed == nil {
 		s.lastUsed = map[segue.Address]int64{}
 	}
 
-	s.lastUsed[p.Addr] = h.now() - int64(min(idle, never))
+	s.lastUsed[addr] = used
 }
 
-// takeLastUse removes and returns the time from [Host.resumeIdle], or else returns now.
+// takeLastUse removes and returns the time from [residentSet.keepLastUse], or else returns now.
 func (s *residentSet) takeLastUse(addr segue.Address, now int64) int64 {
 	used, known := s.lastUsed[addr]
 	if !known {

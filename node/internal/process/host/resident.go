@@ -120,6 +120,10 @@ func (h *Host) leave(r *resident, e *handoff.Effect, undone bool) (deactivated <
 
 	r.turns--
 
+	if p.kind.Handlers[e.Request.Body.Name] != nil || e.Request.Body.Resets() {
+		r.used = h.now()
+	}
+
 	switch {
 	case r.reason != "":
 		h.finish(s, r)
@@ -130,13 +134,13 @@ func (h *Host) leave(r *resident, e *handoff.Effect, undone bool) (deactivated <
 			return s.closing[p.Addr]
 		}
 	case r.state != nil && r.state != p.State:
+		if undone { // a failing timer must not keep its process from expiring
+			s.keepLastUse(p.Addr, r.used)
+		}
+
 		h.retire(s, r, kind.Reset)
 		h.schedule(p, nil, arrivalTimer, h.now())
 	default:
-		if p.kind.Handlers[e.Request.Body.Name] != nil || e.Request.Body.Resets() {
-			r.used = h.now()
-		}
-
 		h.scheduleNext(r)
 	}
 
