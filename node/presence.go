@@ -145,6 +145,8 @@ func (p presenceHandlers[S]) notify(t *Turn, state *S, left bool) func(member st
 			return nil
 		}
 
+		(*host.Turn)(t).Concern(member)
+
 		return p.handler(t, state, PresenceChange{Member: member, Left: left})
 	}
 }

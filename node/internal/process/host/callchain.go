@@ -28,8 +28,9 @@ type callScope struct {
 	called   atomic.Bool // the handler has attempted a call on a copy
 	cause    cause
 
-	mu    sync.Mutex // guards calls
-	calls map[callee]int
+	mu      sync.Mutex // guards the fields below
+	calls   map[callee]int
+	subject string
 }
 
 type scopeKey struct{}

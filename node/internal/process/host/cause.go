@@ -43,10 +43,20 @@ func (c cause) derive(name string) cause {
 	return cause(binary.BigEndian.Uint64(sum[:]))
 }
 
-// A callee is the target and the message of a call.
+// A callee is the target and the message of a call, with the subject of [Turn.Concern].
 type callee struct {
-	to      segue.Address
-	message string
+	to               segue.Address
+	message, subject string
+}
+
+// Concern counts the turn's further calls apart from those for other subjects, so that a retry may leave out a subject.
+func (t *Turn) Concern(subject string) {
+	s := t.scope()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.subject = subject
 }
 
 // RequestID returns the ID for the parent's next call of a handler. It is zero for a query, and unless the parent is a write.
@@ -63,8 +73,9 @@ func (p *Parent) RequestID(to segue.Address, m *kind.Handler) handoff.ClientID {
 		s.calls = map[callee]int{}
 	}
 
-	n := s.calls[callee{to, m.Name}]
-	s.calls[callee{to, m.Name}]++
+	c := callee{to, m.Name, s.subject}
+	n := s.calls[c]
+	s.calls[c]++
 
-	return OnceID(to, strconv.FormatUint(uint64(s.cause), 16)+chainLink(s.addr)+m.Name+"\x00"+strconv.Itoa(n))
+	return OnceID(to, strconv.FormatUint(uint64(s.cause), 16)+chainLink(s.addr)+m.Name+"\x00"+strconv.Itoa(n)+"\x00"+s.subject)
 }

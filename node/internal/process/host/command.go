@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -142,6 +143,17 @@ func (x Process) Adopt(r *handoff.Record) {
 
 	p.adopted = true
 	p.opaque = p.opaque && x.Effect.Mode == handoff.Exec
+}
+
+// RenewTimers makes the next turn of each timer new work, whose calls run even if their targets remember those of an earlier one.
+// A pending retry keeps the cause of its first attempt.
+func (x Process) RenewTimers() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	for _, t := range x.timers {
+		t.cause = cause(rand.Uint64())
+	}
 }
 
 // DropShelf deletes the shelved state if the proof is valid. Of the shelf's timers, which the caller passes, those that hold

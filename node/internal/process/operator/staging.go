@@ -143,6 +143,10 @@ func (o *Service) release(p host.Process, since int64, amend func(*savedProcess)
 	o.Driver().AdoptIDs(p.Shard(), p.Addr, asDelivered(saved.ignore, o.Images.Now()))
 	p.Adopt(&r)
 
+	if amend != nil { // in a running cluster, callees remember the calls that the timers have made since the backup
+		p.RenewTimers()
+	}
+
 	return nil
 }
 
