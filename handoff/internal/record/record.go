@@ -91,14 +91,21 @@ func HasMessages(r *Record) bool {
 	return len(r.Outbox)+len(r.Ext[ExtDeadLetters])+len(r.Ext[ExtStaged])+len(r.Ext[ExtShelf]) > 0
 }
 
-// recordHead is the usual size of a record without its state, in bytes.
-const recordHead = 256
+// Usual sizes in bytes.
+const (
+	recordHead   = 256 // of a record without its state
+	outgoingHead = 96  // of an [Outgoing] without its address and body
+)
 
 // expectedSize estimates the bytes of the encoded record.
 func (r *Record) expectedSize() int {
 	size := len(r.State) + len(r.Piece) + len(r.Residue) + recordHead
 	for _, entry := range r.Ext {
 		size += len(entry)
+	}
+
+	for i := range r.Outbox {
+		size += outgoingHead + len(r.Outbox[i].To) + len(r.Outbox[i].Request.Body.Bytes)
 	}
 
 	return size
