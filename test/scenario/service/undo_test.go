@@ -122,6 +122,14 @@ func TestNoProcessBeginsInvalid(t *testing.T) {
 			t.Errorf("get of a loaded state = %v, want %v", err, segue.ErrStartFailed)
 		}
 
+		if _, err := n.Admin().ResetProcess(t.Context(), "c/sender"); err != nil {
+			t.Error(err)
+		}
+
+		if err := ask(t, n, "sender", "get"); !errors.Is(err, segue.ErrNotFound) {
+			t.Errorf("get after a reset = %v, want that the process does not exist", err)
+		}
+
 		// A token for some kinds may read the text of a bad request.
 		if err := ask(t, n, "a", "keep"); segue.CodeOf(err) != segue.ErrInternal.Code() {
 			t.Errorf("a write that breaks the invariant has the code %s, want internal", segue.CodeOf(err))

@@ -207,6 +207,10 @@ func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 		if state == nil {
 			return res
 		}
+
+		if p.kind.State.Valid(state) != nil { // it could not be read again
+			state = nil
+		}
 	} else if !p.Remains() {
 		return refuse(kind.Unknown(h.kinds, p.Addr.Kind))
 	}
