@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -182,25 +183,40 @@ func TestMessageTakesEffectOnceAfterALongOutage(t *testing.T) {
 // A failed request has no reply body either, so its ID is kept like that of a message.
 func TestIDsExpireOnceNoOutboxHasThem(t *testing.T) {
 	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
-		cfg := release("1.0.0", node.On("fail", func(_ *node.Turn, c *counter, _ deposit) (none, error) {
-			c.N++
+		const lateIDs = 64 // the newest, which last for a day
+
+		var runs atomic.Int64
+
+		cfg := release("1.0.0", node.On("fail", func(*node.Turn, *counter, deposit) (none, error) {
+			runs.Add(1)
 
 			return none{}, errors.New("declined")
 		}))
 		n := s.start(cfg)
 		s.start(cfg)
+		add(t, n, "k", 1)
+
+		fail := func(id string) {
+			if _, err := node.CallOnce[none](t.Context(), n.Node, id, "c/k", deposit{}); !errors.Is(err, segue.ErrHandler) {
+				t.Fatal(err)
+			}
+		}
+
+		for i := range lateIDs + 1 {
+			fail(strconv.Itoa(i))
+			s.Advance(time.Millisecond)
+		}
 
 		for _, step := range []struct {
 			after time.Duration
-			want  int64
-		}{{0, 1}, {110 * time.Second, 1}, {50 * time.Second, 2}} {
+			again int64
+		}{{590 * time.Second, 0}, {70 * time.Second, 1}} {
 			s.Advance(step.after)
+			fail("0")
 
-			if _, err := node.CallOnce[none](t.Context(), n.Node, "id", "c/k", deposit{}); !errors.Is(err, segue.ErrHandler) {
-				t.Fatal(err)
+			if again := runs.Swap(lateIDs+1) - (lateIDs + 1); again != step.again {
+				t.Errorf("%v later, the oldest request ran %d more times, want %d", step.after, again, step.again)
 			}
-
-			expect(t, n, "k", "get", step.want)
 		}
 	})
 }
