@@ -120,8 +120,8 @@ func callOutcomes(t *testing.T, c *nodes) {
 	fails(t, err, segue.ErrHandler, errTwice.Error())
 
 	got, err = node.Ask[text](ctx, n, "page/1", "read", nil)
-	if err != nil || got.Text != "page 1:hello!" {
-		t.Errorf("after a handler's error = %v, %v, want that its change stands", got, err)
+	if err != nil || got.Text != "page 1:hello" {
+		t.Errorf("after a handler's error = %v, %v, want that its change is undone", got, err)
 	}
 
 	_, err = node.Ask[counter](ctx, n, "page/1", "read", nil)
@@ -131,7 +131,7 @@ func callOutcomes(t *testing.T, c *nodes) {
 	fails(t, err, segue.ErrBadRequest, `page/1 replies to "write" with *node_test.text, not *node_test.size`)
 
 	got, err = node.Ask[text](ctx, n, "page/1", "read", nil)
-	if err != nil || got.Text != "page 1:hello!" {
+	if err != nil || got.Text != "page 1:hello" {
 		t.Errorf("after a write that was refused = %v, %v, want what was there", got, err)
 	}
 

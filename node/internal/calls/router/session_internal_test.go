@@ -39,8 +39,8 @@ func TestLanes(t *testing.T) {
 
 	l.done(addr, first, now, segue.ErrMailboxFull)
 
-	if x := l.take(addr, 64); x != first || x.next != 2 {
-		t.Errorf("after a refusal there is %v, want the same lane and number", x)
+	if x := l.take(addr, 64); x != first || x.next != 3 {
+		t.Errorf("after a refusal there is %v, want the same lane and the next number", x)
 	}
 
 	l.done(addr, first, now, segue.ErrOutcomeUnknown)
