@@ -36,7 +36,8 @@
 //   - Describe versions: [Schema], [History], [Shape], [ShapeFor], [ParseShape], [Fingerprint],
 //     [ParseFingerprint], [Undeclared], [Dropped], [Narrows], [Validates].
 //   - Compare releases: [NewRegistry], [Manifest], [Compare], [PlanFor], [Plan].
-//   - Convert and compare values: [Codec], [Mover], [Memo], [Residue], [Rebuild], [Survives], [Difference], [Mismatches].
+//   - Convert and compare values: [Codec], [Mover], [Memo], [Residue], [Rebuild], [Survives], [Reloads],
+//     [Difference], [Mismatches].
 //
 // # Versions
 //

@@ -127,7 +127,7 @@ func parseValue(s string) (int64, error) {
 
 	factor, ok := map[string]int64{
 		"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
-		"ms": int64(time.Millisecond), "s": int64(time.Second), "min": int64(time.Minute),
+		"ms": int64(time.Millisecond), "s": int64(time.Second), "min": int64(time.Minute), "h": int64(time.Hour),
 	}[unit]
 	if !ok {
 		return 0, fmt.Errorf("value %q has an unknown unit", s)
