@@ -40,4 +40,5 @@ jobs:
             dist/reach
             dist/sick
             dist/applications
+            dist/applications
             dist/swarm

@@ -61,4 +61,5 @@ jobs:
             dist/reach
             dist/sick
             dist/applications
+            dist/applications
             dist/swarm

@@ -133,7 +133,7 @@ func TestEverySectionRunsAlwaysOrInOneGroup(t *testing.T) {
 		t.Errorf(".ci/suites lacks the section %s, so no turn runs it", name)
 	}
 
-	if want := []string{"build", "api", "lint", "tests", "swarm", "sick", "e2e", "demo-released"}; !slices.Equal(always, want) {
+	if want := []string{"build", "api", "lint", "tests", "swarm", "applications", "sick", "e2e", "demo-released"}; !slices.Equal(always, want) {
 		t.Errorf("the sections that always run are %q, want %q", always, want)
 	}
 }
