@@ -53,7 +53,9 @@ func Expire(t *host.Turn, set *Set, left func(member string) error) error {
 	var first error
 
 	_ = age(set, func(member string) error { // its result may be errSkipped
-		panicked, failed := incident.Key{Process: t.Address(), Subject: "!" + member}, incident.Key{Process: t.Address(), Subject: "?" + member}
+		panicked := incident.Key{Process: t.Address(), Subject: "!" + member}
+		failed := incident.Key{Process: t.Address(), Subject: "?" + member}
+
 		if incidents.Recent(panicked) || incidents.Recent(failed) {
 			incidents.Forget(failed)
 

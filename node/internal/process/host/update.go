@@ -110,7 +110,8 @@ func (u *update) abandon(res *handoff.Ran, err error) {
 		return
 	}
 
-	whole, stored := update{h: u.h, p: u.p, e: u.e, ids: u.ids}, handoff.Ran{} // capturing u or res would move them to the heap in every turn
+	// Capturing u or res would move them to the heap in every turn.
+	whole, stored := update{h: u.h, p: u.p, e: u.e, ids: u.ids}, handoff.Ran{}
 	if image.Isolate(func() error { whole.store(&stored); return nil }) != nil {
 		stored.Unstored = res.Failed
 	}

@@ -56,8 +56,9 @@ func (w *Writer) Storage() *handoff.Storage {
 // lose its durability only if an operator has asked for that, by an explicit setting or by returning to the former
 // release with the storage that it had.
 func (p *Peers) Refusal(t *ownership.Table, from, to *ownership.Member) error {
-	rollback := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release }) &&
-		!slices.ContainsFunc(notes.Builds.Read(t).Value, func(b notes.Built) bool { return b.Release == to.Release && b.Storage > to.Storage })
+	left := func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release }
+	hadMore := func(b notes.Built) bool { return b.Release == to.Release && b.Storage > to.Storage }
+	rollback := slices.ContainsFunc(t.Rollouts, left) && !slices.ContainsFunc(notes.Builds.Read(t).Value, hadMore)
 
 	switch {
 	case from.Storage == ownership.StorageNone, from.Storage == to.Storage:
