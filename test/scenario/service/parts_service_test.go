@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
@@ -166,6 +167,13 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[purse[A]], till *schema.K
 			}, retried(1)...),
 			node.Query("total", func(_ *node.Turn, w *purse[A], _ struct{}) (total, error) { return total{w.Amount.cents()}, nil })),
 		node.NewKind(till,
+			node.Loader(func(_ context.Context, key string) (total, error) {
+				if "till/"+key == brokenTill && !s.repaired.Load() {
+					return total{}, segue.ErrNotFound
+				}
+
+				return total{}, nil
+			}),
 			node.OnActivate(func(_ context.Context, key string, _ *total) (func(node.Reason), error) {
 				if "till/"+key == closedTill && !s.repaired.Load() {
 					return nil, errDown
@@ -174,14 +182,10 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[purse[A]], till *schema.K
 				return func(node.Reason) {}, nil
 			}),
 			node.On("gift", func(_ *node.Turn, t *total, m gift[A]) (struct{}, error) {
-				if !s.repaired.Load() {
-					panic(errDown)
-				}
-
 				t.Cents += m.Amount.cents()
 
 				return struct{}{}, nil
-			}, message...),
+			}, append(message, node.MustExist())...),
 			node.Query("total", func(_ *node.Turn, t *total, _ struct{}) (total, error) { return *t, nil })),
 	}
 }

@@ -165,7 +165,6 @@ func bake(w *world) *machine {
 		w.Fatalf("the rollout is %s, want it baking: %s", ro.Phase, ro.Message)
 	}
 
-	w.tried = true
 	w.fill(next)
 	w.enter()
 

@@ -96,11 +96,7 @@ func (w *world) fill(m *machine) {
 
 	w.Advance(6 * time.Second) // an outbox with a waiting message records its dead letters every 5 s
 
-	if w.tried { // it keeps the failed messages for the older release
-		w.check(w.wantLetters(nil))
-	} else {
-		w.check(w.wantLetters(w.letters()))
-	}
+	w.check(w.wantLetters(w.letters()))
 }
 
 // order returns the reply in cents. Only the order for a cached reply has a request ID.
@@ -132,17 +128,9 @@ func (w *world) letters() map[string][]string {
 	held := map[string][]string{}
 
 	for _, x := range w.wallets {
-		if !slices.Contains(x.parts, deadLetters) {
-			continue
+		if slices.Contains(x.parts, deadLetters) {
+			held[x.address] = []string{"bonus", "gift"}
 		}
-
-		holder := x.address
-		if w.tried { // the receiver has kept the message
-			holder = brokenTill
-		}
-
-		held[x.address] = append(held[x.address], "bonus")
-		held[holder] = append(held[holder], "gift")
 	}
 
 	return held
@@ -187,12 +175,7 @@ func (w *world) verify() {
 		w.wantTotal("before its timers, "+x.String(), x.address, x.cents(state, replies))
 	}
 
-	if w.tried { // the messages must first fail on the older release too
-		w.Eventually(func() error { return w.wantLetters(w.letters()) })
-	} else {
-		w.check(w.wantLetters(w.letters()))
-	}
-
+	w.check(w.wantLetters(w.letters()))
 	w.service.repaired.Store(true)
 
 	for holder := range w.letters() {

@@ -33,7 +33,6 @@ type world struct {
 	service service
 	wallets []wallet
 	entered bool   // the wallets are in the place
-	tried   bool   // they were filled on a release on trial
 	backup  []byte // the latest
 
 	dir      string // of the data directories; empty if the nodes have none
