@@ -59,7 +59,7 @@ func release(name string, summarize func(*document) summary, checks ...schema.Pa
 		node.On("notify", func(t *node.Turn, _ *document, _ notify) (struct{}, error) {
 			return struct{}{}, t.Send("document/sink", notice{})
 		}),
-		node.On("notice", func(*node.Turn, *document, notice) (struct{}, error) { panic("unwanted") }),
+		node.On("notice", func(*node.Turn, *document, notice) (struct{}, error) { return struct{}{}, nil }, node.MustExist()),
 		node.Query("summarize", func(_ *node.Turn, d *document, _ look) (summary, error) { return summarize(d), nil }))
 
 	return node.Config{Release: name, Kinds: []node.Kind{kind}, Shards: 256, Logger: slog.New(slog.DiscardHandler)}
