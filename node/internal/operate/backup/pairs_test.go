@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
@@ -32,7 +33,7 @@ type response int32
 const (
 	accepts response = iota
 	defers           // the credit stays in the payer's outbox
-	panics           // it becomes a dead letter of the payer
+	refuses          // it cannot be decoded, and becomes a dead letter of the payer
 	fails            // it becomes a retry of the payee, and then its dead letter
 )
 
@@ -65,23 +66,28 @@ func newPair(t *testing.T) *pair {
 			return view{}, err
 		}),
 		node.On("credit", func(_ *node.Turn, a *accountV1, m credit) (view, error) {
-			switch response(p.response.Load()) {
-			case panics:
-				panic("a bug")
-			case fails:
+			if response(p.response.Load()) == fails {
 				return view{}, errors.New("a dependency is down")
-			case accepts, defers:
-				a.Cents += m.Cents
 			}
 
+			a.Cents += m.Cents
+
 			return view{}, nil
-		}, node.Retry(node.RetryPolicy{Attempts: 2, Delay: retryDelay, MaxDelay: retryDelay})),
+		}, node.Retry(node.RetryPolicy{Attempts: 2, Delay: retryDelay, MaxDelay: retryDelay}), node.MessageSteps(schema.AfterLoad(p.decoded))),
 	))
 
 	call(t, p.n, payer, deposit{0})
 	call(t, p.n, payee, deposit{0})
 
 	return p
+}
+
+func (p *pair) decoded(*credit) error {
+	if response(p.response.Load()) == refuses {
+		return errors.New("it is refused")
+	}
+
+	return nil
 }
 
 func (p *pair) respond(r response) {
@@ -156,7 +162,7 @@ func (p *pair) advance(from, to stage) {
 		return
 	}
 
-	p.respond([...]response{inOutbox: defers, payerLetter: panics, inRetry: fails, payeeLetter: fails, applied: accepts}[to])
+	p.respond([...]response{inOutbox: defers, payerLetter: refuses, inRetry: fails, payeeLetter: fails, applied: accepts}[to])
 
 	if from == unsent {
 		p.pay(payee)
