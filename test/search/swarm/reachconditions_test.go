@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/testkit/probe"
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 )
 
 // enterLastingCondition brings about the route's condition if that condition survives a move of the shard.
@@ -22,7 +23,9 @@ func (x *trip) enterLastingCondition() {
 	case parked:
 		x.remove(x.leaveBehind(subject))
 	case poisoned:
-		x.tell(subject, panicNow{}, segue.ErrPoisoned)
+		x.command("poison "+subject, func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
+			return admin.Rollout{}, testcluster.Poison(ctx, c, subject, "a bug")
+		})
 	case lost:
 		x.loseSubject()
 	case inBlock:
