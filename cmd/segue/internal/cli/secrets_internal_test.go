@@ -52,7 +52,8 @@ func safeConfig(release, webhook string) node.Config {
 
 				return *s, nil
 			}),
-			node.On("crack", func(_ *node.Turn, s *safe, _ crackSafe) (safe, error) { panic(fmt.Sprintf("parsing\n%q", s.PIN)) }),
+			node.On("crack", func(_ *node.Turn, s *safe, _ crackSafe) (safe, error) { panic(fmt.Sprintf("parsing\n%q", s.PIN)) },
+				node.Retry(node.RetryPolicy{Attempts: 1})),
 			node.On("tell", func(t *node.Turn, _ *safe, m tellSafe) (safe, error) { return safe{}, t.Send(m.To, crackSafe{}) }),
 			node.Query("check", func(_ *node.Turn, s *safe, _ struct{}) (safe, error) {
 				if release == "1.0.1" {
@@ -173,7 +174,7 @@ func TestNoOutputShowsAMaskedValue(t *testing.T) {
 
 	each("set", safe{secretPIN})
 	each("check", struct{}{})
-	node.Call[safe](t.Context(), n.Node, "safe/1", tellSafe{"safe/0"})
+	node.Call[safe](t.Context(), n.Node, "safe/1", tellSafe{"safe/1"})
 	c.Await("there is a dead letter", func() bool { return strings.Contains(s.get("admin", "/v1/dead-letters"), `"id"`) })
 	c.Start(safeConfig("1.0.1", webhook.URL))
 
