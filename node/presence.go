@@ -114,7 +114,7 @@ func (p presenceHandlers[S]) renew(t *Turn, state *S, m presence.Renewal) (prese
 	}
 
 	if err := presence.Renew(&p.field(state).set, m.Members, p.notify(t, state, false)); err != nil {
-		return presence.Renewed{}, presence.Refusal{Err: err}
+		return presence.Renewed{}, presence.JoinError{Err: err}
 	}
 
 	return presence.Renewed{Interval: p.interval}, nil

@@ -82,7 +82,7 @@ func (s *specimen) change(name string) int {
 	return s.N
 }
 
-func (s specimen) valid() error {
+func validSpecimen(s specimen) error {
 	if s.N < 0 {
 		return errors.New("negative count")
 	}
@@ -94,14 +94,14 @@ func specimenKinds() []node.Kind {
 	valid := schema.Validate(func(s specimens) error {
 		entry, _ := s.Entries.Get(0)
 
-		return errors.Join(s.Root.valid(), entry.valid())
+		return errors.Join(validSpecimen(s.Root), validSpecimen(entry))
 	})
 	change := node.On("change", func(_ *node.Turn, s *specimen, m text) (int, error) { return s.change(m.Text), nil })
 	hook := schema.AfterLoad(func(*specimen) error { return nil })
 
 	return []node.Kind{
-		node.NewKind(schema.MustDefine[specimen]("whole", 1, schema.Validate(specimen.valid)), change),
-		node.NewKind(schema.MustDefine[specimen]("hooked", 1, schema.Validate(specimen.valid), hook), change),
+		node.NewKind(schema.MustDefine[specimen]("whole", 1, schema.Validate(validSpecimen)), change),
+		node.NewKind(schema.MustDefine[specimen]("hooked", 1, schema.Validate(validSpecimen), hook), change),
 		node.NewKind(schema.MustDefine[specimens]("root", 1, valid),
 			node.On("change", func(_ *node.Turn, s *specimens, m text) (int, error) { return s.Root.change(m.Text), nil })),
 		node.NewKind(schema.MustDefine[specimens]("entry", 1, valid),
@@ -198,7 +198,7 @@ func TestStateCheckAfterAnError(t *testing.T) {
 	t.Parallel()
 
 	errAbsent := errors.New("no such specimen")
-	kind := node.NewKind(schema.MustDefine[specimen]("whole", 1, schema.Validate(specimen.valid)),
+	kind := node.NewKind(schema.MustDefine[specimen]("whole", 1, schema.Validate(validSpecimen)),
 		node.Init(func(string) specimen { return specimen{N: -1} }), node.Errors(segue.DeclareError("absent", 404, errAbsent)),
 		node.On("change", func(_ *node.Turn, s *specimen, m text) (int, error) {
 			switch m.Text {

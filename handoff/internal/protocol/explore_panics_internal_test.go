@@ -27,13 +27,13 @@ func encodeUnborn(ver uint64) record.Sealed {
 
 func unborn(s record.Sealed) bool { return s.Bytes != nil && s.Bytes[0] == unbornMark }
 
-func (w *world) mayPanic(x int, e *Effect) bool {
+func (w *world) mayPanic(e *Effect) bool {
 	return w.panics < w.plan.panics && e.Kind == EffectRun && e.Timer == "" && e.Request.N != 0
 }
 
 func (w *world) panicActions(x, i int, add adder) {
 	e := w.work[x][i]
-	if !w.mayPanic(x, &e) {
+	if !w.mayPanic(&e) {
 		return
 	}
 

@@ -88,7 +88,7 @@ func (w *world) carryOut(x int, shard segue.ShardID, effects Effects) {
 // finishAll ends the host's work at x, except for the turns that may panic or yield.
 func (w *world) finishAll(x int) {
 	for {
-		i := slices.IndexFunc(w.work[x], func(e Effect) bool { return !w.mayPanic(x, &e) && !w.mayYield(&e) })
+		i := slices.IndexFunc(w.work[x], func(e Effect) bool { return !w.mayPanic(&e) && !w.mayYield(&e) })
 		if i < 0 {
 			return
 		}

@@ -37,9 +37,9 @@ type order struct {
 
 // A clerk is the state of that name in the program.
 type clerk struct {
-	Done []int
-	Last int
-	By   string
+	Done []int  `json:"Done"`
+	Last int    `json:"Last"`
+	By   string `json:"By"`
 }
 
 // openOffice starts release 1.0.0 with the previous version.

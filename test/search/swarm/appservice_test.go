@@ -235,8 +235,8 @@ func newWalletKind[S any, P interface {
 				view.Flaw = "it was not activated"
 			}
 
-			in := interpreter{model: m, turn: t, run: r, wallet: P(s)}
-			in.execution = m.begin(invocation{request.Job, request.Cause}, t.Now(), r, view)
+			begun := m.begin(invocation{request.Job, request.Cause}, t.Now(), r, view)
+			in := interpreter{execution: begun, model: m, turn: t, run: r, wallet: P(s)}
 
 			return in.execute(k)
 		}),

@@ -87,22 +87,22 @@ func Refused(err error) bool {
 	return panicked || errors.Is(err, segue.ErrHandler)
 }
 
-// A Refusal is the error of a presence handler that a member's join has run. It hides the conditions of Segue, because with a temporary
-// one the renewal would be sent again whole, and one member would keep the others from joining.
-type Refusal struct{ Err error }
+// A JoinError is the error of a presence handler that a member's join has run. It hides the conditions of Segue, because with a
+// temporary one the renewal would be sent again whole, and one member would keep the others from joining.
+type JoinError struct{ Err error }
 
 // Error returns the text of the handler's error.
-func (r Refusal) Error() string { return r.Err.Error() }
+func (r JoinError) Error() string { return r.Err.Error() }
 
 // Is reports whether the handler's error matches a target that is not a condition of Segue.
-func (r Refusal) Is(target error) bool {
+func (r JoinError) Is(target error) bool {
 	_, condition := errors.AsType[*segue.ConditionError](target)
 
 	return !condition && errors.Is(r.Err, target)
 }
 
 // As finds target in the handler's error.
-func (r Refusal) As(target any) bool { return errors.As(r.Err, target) }
+func (r JoinError) As(target any) bool { return errors.As(r.Err, target) }
 
 // renew sends one renewal, and returns the time until the next.
 func (s *Service) renew(ctx context.Context, to Target, members []*member) (time.Duration, error) {

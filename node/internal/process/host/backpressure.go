@@ -17,13 +17,12 @@ import (
 
 // A full queue holds up the work that would add to it. See docs/internals/processes.md#backpressure.
 
-const (
-	// maxOutboxBytes limits the undelivered messages of a process, including those that are dead letters. One receiver may use as
-	// much as remains free.
-	maxOutboxBytes = 4 << 20
-	// maxTags limits the processes that a refusal lists. A longer list counts as a cycle.
-	maxTags = 64
-)
+// maxOutboxBytes limits the undelivered messages of a process, including those that are dead letters. One receiver may use as
+// much as remains free.
+const maxOutboxBytes = 4 << 20
+
+// maxTags limits the processes that a refusal lists. A longer list counts as a cycle.
+const maxTags = 64
 
 // A tally sums up the sizes of messages. The zero value is empty.
 type tally struct {

@@ -93,7 +93,7 @@ func (t *Turn) Token() segue.Token { return t.token }
 func (t *Turn) Now() clustertime.Instant {
 	if t.now.IsZero() {
 		now := t.h.images.Time() // most turns do not ask
-		t.now = now.Time.Add(t.peekExtras().fired.early(now.Time))
+		t.now = now.Add(t.peekExtras().fired.early(now.Time))
 
 		if now.Margin != (clustertime.Margin{}) {
 			t.ensureExtras().margin = now.Margin
