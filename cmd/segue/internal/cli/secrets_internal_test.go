@@ -174,6 +174,11 @@ func TestNoOutputShowsAMaskedValue(t *testing.T) {
 
 	each("set", safe{secretPIN})
 	each("check", struct{}{})
+
+	if err := testcluster.Poison(t.Context(), n.Admin(), "safe/0", "parsing "+secretPIN); err != nil {
+		t.Fatal(err)
+	}
+
 	node.Call[safe](t.Context(), n.Node, "safe/1", tellSafe{"safe/1"})
 	c.Await("there is a dead letter", func() bool { return strings.Contains(s.get("admin", "/v1/dead-letters"), `"id"`) })
 	c.Start(safeConfig("1.0.1", webhook.URL))
