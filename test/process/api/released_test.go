@@ -18,7 +18,8 @@ import (
 )
 
 // The examples of the previous release, with the code that its CLI generated for them, and the programs in its manual
-// compile unchanged. The fragments and the prose of that manual name only what is still supported.
+// compile unchanged. The fragments and the prose of that manual name only what is still supported, or what the changelog
+// tells users to remove.
 func TestPreviousReleaseCompiles(t *testing.T) {
 	t.Parallel()
 
@@ -30,6 +31,7 @@ func TestPreviousReleaseCompiles(t *testing.T) {
 
 	supported, examples := read(t, filepath.Join(root, list)), filepath.Join(old, "examples")
 	sources, programs := files(t, examples, ".go"), 0
+	changes := strings.Split(read(t, root+"/CHANGELOG.md"), "\n## ")[1] // of the newest release
 
 	for name, page := range files(t, old, ".md") {
 		if strings.Contains(name, "/docs/internals/") {
@@ -37,7 +39,9 @@ func TestPreviousReleaseCompiles(t *testing.T) {
 		}
 
 		for _, missing := range unsupportedNames(page, supported) {
-			t.Errorf("%s of the previous release shows %s, which is not supported", strings.TrimPrefix(name, old+"/"), missing)
+			if !strings.Contains(changes, "**Remove `"+missing+"(") {
+				t.Errorf("%s of the previous release shows %s, which is not supported", strings.TrimPrefix(name, old+"/"), missing)
+			}
 		}
 
 		for i, program := range programsOf(page) {
