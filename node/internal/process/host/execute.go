@@ -180,7 +180,7 @@ func (h *Host) dueTimer(p *process, id string) (*timer, error) {
 	defer p.mu.Unlock()
 
 	switch t := p.timers[id]; {
-	case t == nil || t.due > h.now():
+	case t == nil || max(t.due, t.postponed) > h.now():
 		return nil, fmt.Errorf("timer %q is not set: %w", id, segue.ErrNotFound)
 	case h.holds(p, t):
 		return nil, fmt.Errorf("timer %q may have crashed the previous owner; retry pending: %w", id, segue.ErrRetry)
@@ -247,9 +247,19 @@ const refusedTimerDelay = 5 * time.Second
 
 // postpone lets the timer of a refused turn, if there is one, fire again after a delay.
 func (h *Host) postpone(p *process, e *handoff.Effect, delay time.Duration) {
-	if e.Timer != "" {
-		h.schedule(p, nil, e.Timer, h.now()+int64(delay))
+	if e.Timer == "" {
+		return
 	}
+
+	due := h.now() + int64(delay)
+
+	p.mu.Lock()
+	if t := p.timers[e.Timer]; t != nil {
+		t.postponed = due
+	}
+	p.mu.Unlock()
+
+	h.schedule(p, nil, e.Timer, due)
 }
 
 // admitHandler returns an error if a handler may not run on p now. A timer stays due, and fires again.

@@ -22,6 +22,8 @@ type timer struct {
 	body  handoff.Body
 	index int // in the heap, -1 if it is not there
 
+	postponed int64 // until when it has no turn, even if an activation arms it again; by the node's clock
+
 	deadline int64  // by the cluster's time, in Unix nanoseconds; 0 if unknown
 	cause    cause  // of its turn
 	order    uint64 // ranks timers that are due together; 0 until it is first armed
