@@ -27,7 +27,7 @@ const (
 )
 
 // applicationSeeds run without -seed.
-var applicationSeeds = []uint64{1, 2, 3, 4, 5, 6, 14, 16, 29, 52, 66, 67, 9061}
+var applicationSeeds = []uint64{1, 2, 3, 4, 5, 6, 14, 16, 29, 52, 66, 67, 9061, 731464}
 
 // swarmAppSeeds are seeds of TestSwarm that draw an application.
 var swarmAppSeeds = []uint64{100007, 100063, 100430, 100549, 100700}

@@ -189,6 +189,7 @@ func (w *world) outcome(revision segue.Revision, r release) bool {
 // awaitUnparked waits until parked processes have returned to a release that reads them. A failover to an older
 // release converts nothing, so the status asks the operator for a node of the newer one.
 func (w *world) awaitUnparked() {
+	w.sleep(2 * time.Second) // the status learns of them from the next report of their node
 	w.await("parked processes to return", func() error {
 		return w.ask(func(_ context.Context, _ *admin.Client, s admin.Status) error {
 			return unless(!strings.Contains(fmt.Sprint(s.Reasons), " parked "), "%q", s.Reasons)
