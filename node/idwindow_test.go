@@ -100,7 +100,7 @@ func TestTooManyRequestIDsAreRefused(t *testing.T) {
 
 		fails(t, pay(6), segue.ErrBusy, "OnceIDs")
 		succeeds(t, pay(0))
-		time.Sleep(3 * time.Minute)
+		time.Sleep(3 * time.Minute) // simulated: the process has room for an ID again
 		succeeds(t, pay(6))
 		wantSum(t, n, "counter/a", 7)
 	})

@@ -61,7 +61,7 @@ func TestHandlersPassOnWhatAStateHolds(t *testing.T) {
 		}
 
 		c.checkCall(remote, httpCall{"crate/a/read", `{}`, http.StatusOK, strings.Repeat("n", 300)})
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // simulated: the timer fires, and its message arrives
 
 		if got, err := read.Call(c.ctx, remote.Node, "b", struct{}{}); err != nil || !reflect.DeepEqual(got, fullCrate()) {
 			t.Errorf("the state has not passed through a timer and a message: %v", err)

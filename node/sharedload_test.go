@@ -30,7 +30,7 @@ func TestCallersShareALoad(t *testing.T) {
 				found := exists.Load()
 
 				lookups.Add(1)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // simulated: a slow database
 
 				if !found {
 					return counter{}, segue.ErrNotFound
@@ -48,7 +48,7 @@ func TestCallersShareALoad(t *testing.T) {
 
 		for i := range 100 {
 			callers.Go(func() { fails(t, ask(i%2, []string{"get", "touch"}[i/2%2]), segue.ErrNotFound) })
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Millisecond) // simulated: all callers arrive during the first lookup
 		}
 
 		callers.Wait()
@@ -59,7 +59,7 @@ func TestCallersShareALoad(t *testing.T) {
 
 		// The key appears during a lookup. Later callers must find it.
 		callers.Go(func() { fails(t, ask(0, "get"), segue.ErrNotFound) })
-		time.Sleep(time.Second / 2)
+		time.Sleep(time.Second / 2) // simulated: half of the lookup
 		exists.Store(true)
 		callers.Go(func() { succeeds(t, ask(1, "get")) })
 		succeeds(t, ask(0, "touch"))
