@@ -361,7 +361,12 @@ func (r *rebuild) replace(tmp string) error {
 	}
 
 	if err != nil {
-		return errors.Join(err, os.Rename(aside, r.path)) // an open store keeps writing to the damaged file
+		undone := os.Rename(aside, r.path) // an open store keeps writing to the damaged file
+		if undone == nil {
+			_ = os.Remove(aside) // a rename between two links to one file leaves both
+		}
+
+		return errors.Join(err, undone)
 	}
 
 	for i, name := range logPaths(r.path) {
