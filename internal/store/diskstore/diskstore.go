@@ -57,6 +57,8 @@ type Store struct {
 	renamed  bool // see [Store.syncRename]; used like db
 	shrinker shrinker
 
+	readDevice func(extent) ([]byte, error) // bypasses the page cache; nil if the store does not compare with the device
+
 	swap sync.RWMutex               // excludes readers while db is replaced
 	last atomic.Pointer[lastCommit] // of db
 

@@ -71,6 +71,10 @@ func Open(path string, opts Options) (*Store, error) {
 		_ = os.Remove(copyPath(path)) // left by a crash
 	}
 
+	if directIO != 0 && !opts.NoSync {
+		s.readDevice = func(e extent) ([]byte, error) { return e.read(directIO) }
+	}
+
 	s.space.volume = func() (free, total int64) { return volume.Space(path) }
 	s.committed()
 	s.MeasureSpace()

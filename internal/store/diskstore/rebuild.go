@@ -45,13 +45,7 @@ func (s *Store) Rebuild(ctx context.Context, mark Marker) error {
 	resume := s.shrinker.stop()
 	defer resume()
 
-	return s.exclusive(ctx, func() error {
-		if s.closed || s.db.IsReadOnly() {
-			return fmt.Errorf("%w: the store is not open for writing", store.ErrUnavailable)
-		}
-
-		_ = s.log.awaitFold() // if that fold failed, its changes are still in s.changes
-
+	return s.quiesced(ctx, func() error {
 		r := rebuild{path: s.path, root: s.last.Load().root, changes: s.changes.Load(), bound: s.bound, maxBytes: s.maxBytes}
 		if err := r.run(ctx, mark); err != nil {
 			return err

@@ -60,12 +60,20 @@ func (s *Store) Size() (size int64) {
 	logs := logPaths(s.path)
 
 	for _, name := range append(logs[:], s.path) {
-		if info, err := os.Stat(name); err == nil { // a store may have no log
-			size += info.Size()
-		}
+		size += fileSize(name)
 	}
 
 	return size
+}
+
+// fileSize returns 0 for a missing file.
+func fileSize(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+
+	return info.Size()
 }
 
 // wasteful returns the bytes of the pages in use, and whether more than half of a large file is free.

@@ -6,6 +6,8 @@ import (
 	"syscall"
 )
 
+const directIO = syscall.O_DIRECT
+
 func syncData(f *os.File) error {
 	for {
 		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {

@@ -46,7 +46,7 @@ func (m *Metrics) ObserveStoreSize(size func() int64) {
 // ObserveRepairs registers the counter of repairs of the store, and returns the function that counts one by its source.
 func (m *Metrics) ObserveRepairs(sources ...string) func(source string) {
 	repairs := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "segue_store_repairs_total", Help: "Damaged processes that were stored again, and rebuilds of the store's file.",
+		Name: "segue_store_repairs_total", Help: "Damaged processes and pages that were stored again, and rebuilds of the store's file.",
 	}, []string{"source"})
 	m.Registry.MustRegister(repairs)
 

@@ -129,7 +129,7 @@ func (w *Writer) scrubAll(ctx context.Context) {
 	}
 
 	rebuilt := w.rebuilds.done.Load()
-	intact := w.readRebuilding(ctx, func() error { return w.checkMeta(ctx) }) == nil
+	intact := w.readRebuilding(ctx, func() error { return cmp.Or(w.checkFiles(ctx, pace), w.checkMeta(ctx)) }) == nil
 
 	for shard := range segue.ShardID(w.Cluster.Shards()) {
 		if err := w.checkShard(ctx, shard, pace); err != nil && ctx.Err() == nil {
@@ -142,6 +142,29 @@ func (w *Writer) scrubAll(ctx context.Context) {
 	if intact && w.rebuilds.done.Load() == rebuilt {
 		w.deleteSetAside(ctx)
 	}
+}
+
+// checkFiles repairs the damage that the page cache hides from the checks of records.
+func (w *Writer) checkFiles(ctx context.Context, pace func(size int)) error {
+	if w.file() == nil {
+		return nil
+	}
+
+	return w.file().Scrub(ctx, pace, func() { w.repairedPage(ctx) })
+}
+
+// checkPages is [Writer.checkFiles] for one shard, without pauses.
+func (w *Writer) checkPages(ctx context.Context, shard segue.ShardID) error {
+	if w.file() == nil {
+		return nil
+	}
+
+	return w.file().ScrubShard(ctx, shard, func() { w.repairedPage(ctx) })
+}
+
+func (w *Writer) repairedPage(ctx context.Context) {
+	w.Log.WarnContext(ctx, "repaired a damaged page of the store from the page cache; check the disk")
+	w.Repaired(FromMemory)
 }
 
 // checkMeta has this incarnation's registration written again if the store's metadata is damaged.
@@ -328,6 +351,10 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 			defer func() { <-w.reads }()
 		case <-ctx.Done():
 			return nil, ctx.Err()
+		}
+
+		if err := w.checkPages(ctx, shard); err != nil {
+			return nil, err
 		}
 
 		if !holed && w.looksIntact(ctx, shard, due) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -16,6 +17,8 @@ import (
 // scanFactor is how many processes a scan may read for each one in memory. Beyond that, they are read singly.
 const scanFactor = 4
 
+const stopScrub = 5 * time.Second // how long a stop compares the store's files with the device
+
 // versions maps processes to their versions.
 type versions map[segue.Address]uint64
 
@@ -24,6 +27,12 @@ type versions map[segue.Address]uint64
 func (w *Writer) VerifyHeld(ctx context.Context) error {
 	if w.shared() || !w.verified() {
 		return nil
+	}
+
+	if err := w.readRebuilding(ctx, func() error { return w.checkFilesBriefly(ctx) }); broken(err) {
+		w.unverified.Store(true)
+
+		return fmt.Errorf("failed to verify the store: %w", err)
 	}
 
 	rebuilt := w.rebuilds.done.Load()
@@ -41,6 +50,14 @@ func (w *Writer) VerifyHeld(ctx context.Context) error {
 	}
 
 	return nil
+}
+
+// checkFilesBriefly is [Writer.checkFiles] at full speed, within stopScrub. Reading each shard's pages would take much longer.
+func (w *Writer) checkFilesBriefly(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stopScrub)
+	defer cancel()
+
+	return w.checkFiles(ctx, func(int) {})
 }
 
 func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
