@@ -469,6 +469,10 @@ func (c *Cluster) onFatal(err error) {
 // onApplied updates the clock that times rollout phases, and stops this node if it was fenced. It is called after
 // each log entry, with the table locked.
 func (c *Cluster) onApplied(t *ownership.Table, at time.Time) {
+	if simulation, ok := c.cfg.Network.(interface{ Applied(t *ownership.Table) }); ok {
+		simulation.Applied(t)
+	}
+
 	m := t.Members[c.id]
 	joins := m.Start == c.start && uint64(m.Inc) == t.Index && !at.IsZero()
 	c.phase.follow(t, joins, at.UnixMilli(), c.cfg.Clock())

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/runqueue"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
@@ -93,6 +94,13 @@ func (l *link) Sync(ctx context.Context) error {
 	clock.Pause(ctx, time.Duration(l.host.SyncTime.Load()))
 
 	return ctx.Err()
+}
+
+// Applied passes the table to [memnet.Host.Applied], unless the node was killed.
+func (l *link) Applied(t *ownership.Table) {
+	if l.host.Applied != nil && !l.down.Load() {
+		l.host.Applied(t)
+	}
 }
 
 // NeedsNoSync implements [fsync.Needless].
