@@ -35,7 +35,7 @@ func blows() []blow {
 		{"power loss", func(w *world, _ *machine) { w.powerLoss(w.rand) }},
 		{"stop", (*world).interrupt},
 		{"partition", func(w *world, m *machine) {
-			w.isolate(m, pick(w.rand, 2*time.Second, 7*time.Second, fenceAfter+4*time.Second))
+			w.isolate(pick(w.rand, 2*time.Second, 7*time.Second, fenceAfter+4*time.Second), m)
 		}},
 		{"full disk", func(w *world, m *machine) { w.fillVolumes(m) }},
 		{"full disks", func(w *world, _ *machine) { w.fillVolumes(w.machines...) }},

@@ -4,9 +4,11 @@ package swarm_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/memstore"
 )
@@ -23,7 +25,7 @@ type fault struct {
 
 func faults() []fault {
 	return []fault{
-		{"kill", 12, func(w *world, r *rand.Rand) { w.crash(downtime(r), w.victims(r, 1)...) }},
+		{"kill", 12, func(w *world, r *rand.Rand) { w.crash(downtime(r), w.withNeighbors(w.victims(r, 1))...) }},
 		{"kill two", 4, func(w *world, r *rand.Rand) { w.crash(downtime(r), w.victims(r, 2)...) }},
 		{"power loss", 8, (*world).powerLoss},
 		{"second power loss", 4, func(w *world, r *rand.Rand) {
@@ -31,14 +33,15 @@ func faults() []fault {
 			w.after(time.Second+upTo(r, 5*time.Second), func() { w.powerLoss(r) })
 		}},
 		{"partition", 6, func(w *world, r *rand.Rand) {
-			w.partition(r, pick(r, 2*time.Second, 7*time.Second, fenceAfter+4*time.Second))
+			d := pick(r, 2*time.Second, 7*time.Second, fenceAfter+4*time.Second)
+			w.isolate(d, w.withNeighbors([]*machine{pick(r, w.machines...)})...)
 		}},
 		{"store outage", 6, func(w *world, r *rand.Rand) { w.storeOutage(r, pick(r, time.Second, 4*time.Second, 12*time.Second)) }},
 		{"store outage and kill", 4, func(w *world, r *rand.Rand) { w.outageAndKill(r, time.Second+upTo(r, 5*time.Second)) }},
 		{"long store outage", 1, (*world).longStoreOutage},
 		{"long downtime", 1, func(w *world, r *rand.Rand) {
 			w.restClients(longOutage)
-			w.crash(longOutage, w.victims(r, pick(r, 1, len(w.machines)))...)
+			w.crash(longOutage, w.withNeighbors(w.victims(r, pick(r, 1, len(w.machines))))...)
 		}},
 	}
 }
@@ -77,19 +80,27 @@ func (w *world) powerLoss(r *rand.Rand) {
 	}
 }
 
-func (w *world) partition(r *rand.Rand, d time.Duration) { w.isolate(pick(r, w.machines...), d) }
+func (w *world) partition(r *rand.Rand, d time.Duration) { w.isolate(d, pick(r, w.machines...)) }
 
-func (w *world) isolate(m *machine, d time.Duration) {
-	if m.run == nil {
+// isolate cuts a group off from all other machines. Its members still reach each other.
+func (w *world) isolate(d time.Duration, group ...*machine) {
+	var nodes []*seguetest.Node
+
+	group = slices.DeleteFunc(group, func(m *machine) bool { return m.run == nil })
+	if len(group) == 0 {
 		return
 	}
 
-	w.notef("isolate %s for %v", m, d)
-	w.cluster.Partition(m.run.Node)
-	m.isolated = true
-	m.upsets++
+	for _, m := range group {
+		nodes = append(nodes, m.run.Node)
+		m.isolated = true
+		m.upsets++
+	}
 
-	// If the machine has the only vote, it is the others that are cut off.
+	w.notef("isolate %v for %v", group, d)
+	w.cluster.Partition(nodes...)
+
+	// If the group has most votes, it is the others that are cut off.
 	for _, other := range w.machines {
 		w.endanger(other)
 	}
@@ -97,13 +108,16 @@ func (w *world) isolate(m *machine, d time.Duration) {
 	w.after(d, func() {
 		w.notef("heal the partition")
 		w.cluster.Heal()
-		m.isolated = false
+
+		for _, m := range group {
+			m.isolated = false
+		}
 	})
 }
 
 // storeOutage cuts one or all machines off from the database, and fills their simulated disks.
 func (w *world) storeOutage(r *rand.Rand, d time.Duration) []*machine {
-	victims := w.victims(r, pick(r, 1, 1, len(w.machines)))
+	victims := w.withNeighbors(w.victims(r, pick(r, 1, 1, len(w.machines))))
 	w.notef("the store of %v fails for %v", victims, d)
 
 	set := func(failure error) {

@@ -54,7 +54,7 @@ func (w *world) emptyFullDisks() {
 	undisturbed := w.step.fault == nil
 	w.step.disturbed = true
 
-	for _, m := range w.victims(w.rand, pick(w.rand, 1, len(w.machines))) {
+	for _, m := range w.withNeighbors(w.victims(w.rand, pick(w.rand, 1, len(w.machines)))) {
 		left := reserveBytes / pick[int64](w.rand, 3, 8, 8)
 		w.notef("the volume of %v has %d MiB left", m, left>>20)
 		m.filled.Store(volumeBytes - left)

@@ -32,9 +32,10 @@ const (
 	mirrorDelay  = 3 * time.Second // a shard gets its mirror a second or two after its first write
 )
 
-// A machine has a disk, and a supervisor that restarts its node.
+// A machine is a virtual one, with an address, a disk, and a supervisor that restarts its node. Several may share a [site].
 type machine struct {
 	name    string
+	site    site
 	release release
 	expect  int
 	dir     string
@@ -146,11 +147,12 @@ func (w *world) provision(count int, r release) []*machine {
 		w.provisioned++
 		m := &machine{name: fmt.Sprint("m", w.provisioned), release: r, enabled: true}
 		w.replaceDisk(m)
-		added = append(added, m)
+		w.locate(m)
+		added, w.machines = append(added, m), append(w.machines, m)
 	}
 
-	w.machines = append(w.machines, added...)
 	w.notef("add %v with %v: schema %d, store %s", added, r, r.version, r.storage)
+	w.noteSites(added)
 
 	return added
 }
@@ -213,6 +215,8 @@ func (w *world) config(m *machine, r *run) node.Config {
 		w.adjust(m, r, &cfg)
 	}
 
+	w.setLayout(m, &cfg)
+
 	if m.misconfigure != nil {
 		m.misconfigure(&cfg)
 	}
@@ -273,7 +277,7 @@ func (w *world) exited(m *machine) {
 	renamed := ok && rebuilt.Release == m.release.String()
 
 	if !renamed && ((m.exit != nil && !leftHungHandler(m)) || !m.run.stopping) {
-		if !w.step.disturbed || (w.Strict && !m.run.stopping && m != w.victim.Load()) {
+		if !w.step.disturbed || (w.Strict && !m.run.stopping && !w.sick(m.name)) {
 			w.violatef("exit", "%s exited without a fault: %v", m, m.exit)
 		}
 

@@ -36,7 +36,7 @@ func (w *world) exhaustMemory() {
 	w.step.disturbed = true
 
 	for round := range rounds {
-		for _, m := range w.victims(w.rand, pick(w.rand, 1, len(w.machines))) {
+		for _, m := range w.withNeighbors(w.victims(w.rand, pick(w.rand, 1, len(w.machines)))) {
 			m.memory.Store(pick[uint64](w.rand, 20, 55, 65, 80, 87, 92, 99, 100))
 			w.notef("%v uses %d%% of its memory", m, m.memory.Load())
 		}

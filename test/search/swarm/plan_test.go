@@ -58,6 +58,7 @@ type features struct {
 	SuccessorWait time.Duration
 	Backups       backupSettings
 	App           appFeatures
+	Layout        layout
 }
 
 // A release is a build of the service with its settings.

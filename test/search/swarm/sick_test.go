@@ -26,7 +26,13 @@ import (
 var control = flag.String("control", "", `replace the faults of TestSickMachine: "none", or "death" for a clean death`)
 
 // sickSeeds run without -seed.
-var sickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
+var sickSeeds = slices.Concat(flatSickSeeds, layoutSickSeeds)
+
+// flatSickSeeds never draw a layout, because they were chosen for what they reach with one node on each host.
+var flatSickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
+
+// layoutSickSeeds draw a layout.
+var layoutSickSeeds = []uint64{}
 
 // defaultSickSeeds draw the defaults.
 var defaultSickSeeds = []uint64{7008, 7011, 7015, 7016, 7028}
@@ -43,6 +49,8 @@ type trouble string
 const (
 	noTrouble  trouble = "no fault"
 	oneMachine trouble = "one machine"
+	oneZone    trouble = "one zone"
+	allJitter  trouble = "all links jitter"
 	allSlow    trouble = "everything is slow"
 	allCrash   trouble = "all nodes crash"
 )
@@ -57,8 +65,8 @@ type sickPlan struct {
 }
 
 func (p sickPlan) String() string {
-	return fmt.Sprintf("seed %d: %s %s, %v; %d machines, %d shards, latency %v, passivation %t, defaults %t, formed by one %t",
-		p.seed, p.trouble, p.phase, p.course, p.Nodes, p.Shards, p.Latency, p.Passivate, p.Defaults, p.Grows)
+	return fmt.Sprintf("seed %d: %s %s, %v; %d nodes, layout %+v, %d shards, latency %v, passivation %t, defaults %t, formed by one %t",
+		p.seed, p.trouble, p.phase, p.course, p.Nodes, p.Layout, p.Shards, p.Latency, p.Passivate, p.Defaults, p.Grows)
 }
 
 func drawSickPlan(seed uint64) sickPlan {
@@ -89,6 +97,42 @@ func drawSickPlan(seed uint64) sickPlan {
 		p.trouble = allCrash
 	default:
 		p.course = drawCourse(r)
+	}
+
+	return withSickLayout(p)
+}
+
+// withSickLayout puts the nodes of most seeds on shared hosts, and draws what only a layout makes possible. Each release
+// spans three hosts, and three zones if there are as many, because the promise needs a majority outside the sick one.
+func withSickLayout(p sickPlan) sickPlan {
+	r := rand.New(rand.NewPCG(p.seed, layoutStream))
+	if slices.Contains(flatSickSeeds, p.seed) {
+		return p
+	}
+
+	if *control == "" && chance(r, 7) {
+		p.trouble, p.course = allJitter, course{}
+	}
+
+	if chance(r, 15) {
+		return p
+	}
+
+	p.Layout = pick(r, layout{Hosts: 3}, layout{Hosts: 3}, layout{Hosts: 3}, layout{Hosts: 3, Zones: 2}, layout{Hosts: 4, Zones: 2},
+		layout{Hosts: 4, Zones: 3}, layout{Hosts: 6, Zones: 3})
+	p.Layout.Spans = 3
+
+	if p.trouble == oneMachine && p.Layout.Zones == 3 && chance(r, 70) {
+		p.trouble = oneZone
+	}
+
+	switch {
+	case p.phase != atRest: // the nodes of a deploy share hosts with their successors
+	case chance(r, 60):
+		p.phase, p.Layout.Balances = inResize, true
+		p.Shards = pick[uint32](r, 6, 8)
+	default:
+		p.Nodes = pick(r, 4, 5, 5, 6)
 	}
 
 	return p
@@ -125,8 +169,9 @@ type sickWorld struct {
 	old, fresh []*machine // the two sides of a deploy
 	manual     bool       // fresh nodes start without automatic rollouts
 	witnesses  []string
+	paused     []*machine
 	struck     bool
-	broken     bool         // the victim's store has failed for good
+	broken     bool         // the victim's stores have failed for good
 	moves      atomic.Int32 // the faults begin after this many further changes of a shard's role
 
 	links     atomic.Pointer[linkFaults]
@@ -227,6 +272,7 @@ func (w *sickWorld) simulate() {
 	w.stirSleepers()
 	w.addWitnesses()
 	w.await("the first mirrors", func() error { return w.aside(callTimeout, w.mirrored) })
+	w.await("votes on separate hosts", func() error { return w.aside(callTimeout, w.votesSpread) })
 	w.watchService()
 	w.expireConnections()
 	w.inspect() // for the leader
@@ -283,7 +329,7 @@ func (w *sickWorld) halt() {
 	// An admin client's dial outlives its request, and must not stay blocked.
 	w.installLinks()
 
-	if m := w.victim.Load(); m != nil {
+	for _, m := range w.paused {
 		w.networkHost(m).Thaw()
 	}
 }

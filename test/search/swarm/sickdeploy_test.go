@@ -17,6 +17,7 @@ type deployPhase string
 
 const (
 	atRest        deployPhase = "at rest"
+	inResize      deployPhase = "while nodes join and leave"
 	inRehearsal   deployPhase = "in the rehearsal"
 	inStages      deployPhase = "in the stages"
 	inBake        deployPhase = "in the bake"
@@ -34,10 +35,40 @@ const (
 func (w *sickWorld) deploy() {
 	switch w.drawn.phase {
 	case atRest:
+	case inResize:
+		w.resize()
 	case inReplacement:
 		w.replaceBySignal()
 	case inRehearsal, inStages, inBake, inTrial, inStop, inRollback:
 		w.deployByRollout()
+	}
+}
+
+// resize adds nodes, lets the cluster balance its shards, and removes some nodes again.
+func (w *sickWorld) resize() {
+	early := chance(w.rand, 50)
+	w.old = append(w.old, w.provision(pick(w.rand, 1, 2, 2, 3), w.release)...)
+	w.sleep(balanceAfter)
+
+	if early {
+		w.strikeAround(inResize)
+	}
+
+	w.sleep(2*time.Second + upTo(w.rand, 2*time.Second))
+
+	if !early {
+		w.strikeAround(inResize)
+	}
+
+	for range pick(w.rand, 0, 1, 1, 2) {
+		spare := slices.DeleteFunc(slices.Clone(w.old), func(m *machine) bool { return !w.campus.spans(without(w.old, m)) })
+		if len(spare) == 0 {
+			return
+		}
+
+		leaving := []*machine{pick(w.rand, spare...)}
+		w.old = without(w.old, leaving...)
+		w.remove(&leaving)
 	}
 }
 
@@ -79,7 +110,7 @@ func (w *sickWorld) deployByRollout() {
 		w.after(upTo(w.rand, 2*time.Second), w.strike)
 	case inRollback:
 		w.rollBack()
-	case atRest, inTrial, inStop, inReplacement:
+	case atRest, inResize, inTrial, inStop, inReplacement:
 	}
 
 	won := w.awaitVerdict()
@@ -189,7 +220,7 @@ func (w *sickWorld) awaitVerdict() (won bool) {
 			return w.allReady(w.fresh)
 		}
 
-		return w.allReady(without(w.old, w.victim.Load()))
+		return w.allReady(without(w.old, w.sickMachines()...))
 	})
 	w.notef("the new release has won: %t", won)
 
@@ -254,8 +285,6 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 
 // replaceDead starts another machine in place of one that died, unless that one was being removed.
 func (w *sickWorld) replaceDead(dead *machine) {
-	w.discard(dead)
-
 	for _, side := range []*[]*machine{&w.old, &w.fresh} {
 		if slices.Contains(*side, dead) {
 			m := w.provision(1, dead.release)[0]

@@ -16,10 +16,10 @@ import (
 	"github.com/segue-cluster/segue/store/memstore"
 )
 
-// A symptom is one thing that a sick machine does.
+// A symptom is one thing that a sick host or zone does.
 type symptom struct {
 	name   string
-	begin  func(*sickWorld, *machine) (cure func()) // the cure is nil for a momentary symptom
+	begin  func(*sickWorld) (cure func()) // the cure is nil for a momentary symptom
 	weight int
 	fatal  bool // only the machine's death ends it
 
@@ -32,13 +32,36 @@ func symptoms() []symptom {
 		{name: "lossy links", weight: 3, begin: (*sickWorld).lossyLinks},
 		{name: "cut links", weight: 4, begin: (*sickWorld).cutLinks},
 		{name: "resets", weight: 2, begin: (*sickWorld).resetConnections},
-		{name: "pause", weight: 3, begin: (*sickWorld).pause},
-		{name: "slow disk", weight: 2, begin: (*sickWorld).slowDisk},
-		{name: "stalled disk", weight: 2, begin: (*sickWorld).stallDisk},
-		{name: "full disk", weight: 2, begin: (*sickWorld).fillDisk},
-		{name: "flipped bits", weight: 3, begin: (*sickWorld).flipBits},
-		{name: "broken store", weight: 2, begin: (*sickWorld).breakStore, fatal: true},
-		{name: "crash", weight: 3, begin: (*sickWorld).crashVictim},
+		{name: "pause", weight: 3, begin: onEach((*sickWorld).pause)},
+		{name: "slow disk", weight: 2, begin: onEach((*sickWorld).slowDisk)},
+		{name: "stalled disk", weight: 2, begin: onEach((*sickWorld).stallDisk)},
+		{name: "full disk", weight: 2, begin: onEach((*sickWorld).fillDisk)},
+		{name: "flipped bits", weight: 3, begin: onEach((*sickWorld).flipBits)},
+		{name: "broken store", weight: 2, begin: onEach((*sickWorld).breakStore), fatal: true},
+		{name: "crash", weight: 3, begin: onEach((*sickWorld).crashVictim)},
+	}
+}
+
+// onEach gives a symptom to all machines of the sick host or zone at once.
+func onEach(begin func(*sickWorld, *machine) (cure func())) func(*sickWorld) func() {
+	return func(w *sickWorld) func() {
+		var cures []func()
+
+		for _, m := range w.sickMachines() {
+			if cure := begin(w, m); cure != nil {
+				cures = append(cures, cure)
+			}
+		}
+
+		if len(cures) == 0 {
+			return nil
+		}
+
+		return func() {
+			for _, cure := range cures {
+				cure()
+			}
+		}
 	}
 }
 
@@ -119,8 +142,11 @@ func (w *sickWorld) strike() {
 	w.writeInBursts()
 
 	switch w.drawn.trouble {
-	case oneMachine:
-		w.sicken(w.chooseVictim())
+	case oneMachine, oneZone:
+		w.chooseVictim()
+		w.sicken()
+	case allJitter:
+		w.jitterEverything()
 	case allSlow:
 		w.slowEverything()
 	case allCrash:
@@ -130,7 +156,7 @@ func (w *sickWorld) strike() {
 }
 
 // chooseVictim favors the leader.
-func (w *sickWorld) chooseVictim() *machine {
+func (w *sickWorld) chooseVictim() {
 	m, wantLeader := pick(w.faults, w.machines...), chance(w.faults, 25)
 
 	for _, other := range w.machines {
@@ -139,14 +165,21 @@ func (w *sickWorld) chooseVictim() *machine {
 		}
 	}
 
-	w.victim.Store(m)
-	w.notef("FAULT the sick machine is %s of release %v; last known leader: %s", m, m.release, w.leader)
+	victim := m.site
+	if w.drawn.trouble == oneZone {
+		victim.host = ""
+	}
 
-	return m
+	w.victim.Store(&victim)
+	w.notef("FAULT %v is sick, with %v; last known leader: %s", victim, w.sickMachines(), w.leader)
+}
+
+func (w *sickWorld) sickMachines() []*machine {
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !w.sick(m.name) })
 }
 
 // sicken puts the course on the agenda.
-func (w *sickWorld) sicken(m *machine) {
+func (w *sickWorld) sicken() {
 	var (
 		c     = w.drawn.course
 		cures []func()
@@ -157,13 +190,13 @@ func (w *sickWorld) sicken(m *machine) {
 		last = s.at
 
 		w.after(s.at, func() {
-			if !slices.Contains(w.machines, m) { // the deploy has deleted it
+			if len(w.sickMachines()) == 0 { // the deploy has deleted them
 				return
 			}
 
 			w.restartBounds(0)
 
-			undo := s.begin(w, m)
+			undo := s.begin(w)
 			cure := func() {
 				if undo != nil {
 					w.notef("FAULT ends: %s", s.name)
@@ -180,8 +213,8 @@ func (w *sickWorld) sicken(m *machine) {
 	}
 
 	end := func() {
-		if c.dies && slices.Contains(w.machines, m) {
-			w.die(m)
+		if c.dies && len(w.sickMachines()) > 0 {
+			w.die()
 		}
 
 		for _, cure := range cures {
@@ -198,24 +231,34 @@ func (w *sickWorld) sicken(m *machine) {
 	})
 }
 
-// die destroys a machine with its disk. Its peers get resets, or hear nothing.
-func (w *sickWorld) die(m *machine) {
+// die destroys the sick host or zone with its disks. Its peers get resets, or hear nothing.
+func (w *sickWorld) die() {
+	victim, dead := *w.victim.Load(), w.sickMachines()
 	silent := chance(w.faults, 60)
-	w.notef("FAULT %s dies with its disk; silently: %t", m, silent)
+	w.notef("FAULT %v dies with the disks of %v; silently: %t", victim, dead, silent)
 	w.restartBounds(0)
 
 	if silent {
-		w.changeLinks(func(l *linkFaults) { l.gone = w.addrOf(m) })
+		w.changeLinks(func(l *linkFaults) { l.gone = victim })
 	}
 
-	w.kill(0, m)
-	w.replaceDead(m)
+	w.kill(0, dead...)
+	w.campus.replace(victim)
+
+	for _, m := range dead {
+		w.discard(m)
+	}
+
+	for _, m := range dead {
+		w.replaceDead(m)
+	}
 }
 
 // pause holds the machine's traffic and disk. Its timers still fire, which the simulation cannot prevent.
 func (w *sickWorld) pause(m *machine) func() {
 	w.notef("FAULT %s pauses", m)
 	w.networkHost(m).Freeze()
+	w.paused = append(w.paused, m)
 	m.stalls.Add(1)
 
 	return func() {
@@ -302,6 +345,16 @@ func (w *sickWorld) crashVictim(m *machine) func() {
 	w.crash(pick(w.faults, 200*time.Millisecond, 2*time.Second, 7*time.Second), m)
 
 	return nil
+}
+
+// jitterEverything gives all links between hosts a random delay, which must cause no failover.
+func (w *sickWorld) jitterEverything() {
+	jitter, span := pickMillis(w.faults, 50, 150, 300, 500), pick(w.faults, 8*time.Second, 15*time.Second)
+
+	w.notef("FAULT for %v, all links take up to %v more", span, jitter)
+	w.restartBounds(0)
+	w.changeLinks(func(l *linkFaults) { l.unsteady = jitter })
+	w.after(span, func() { w.changeLinks(func(l *linkFaults) { l.unsteady = 0 }) })
 }
 
 // slowEverything delays all links, all disks, or both.

@@ -13,16 +13,18 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 )
 
-// A linkSet selects directions of the links of one machine. The zero value selects none.
+// A linkSet selects directions of the links that leave a host or zone. The zero value selects none.
 type linkSet struct {
-	host, peer netip.Addr // without a peer: all peers
-	in, out    bool
+	inside, peer site // without a peer: all peers
+	in, out      bool
 }
 
-func (s linkSet) has(from, to netip.Addr) bool {
-	reaches := func(other netip.Addr) bool { return other != s.host && (!s.peer.IsValid() || other == s.peer) }
+func (s linkSet) has(from, to site) bool {
+	reaches := func(other site) bool {
+		return !s.inside.contains(other) && (s.peer == site{} || s.peer.contains(other))
+	}
 
-	return (s.out && from == s.host && reaches(to)) || (s.in && to == s.host && reaches(from))
+	return (s.out && s.inside.contains(from) && reaches(to)) || (s.in && s.inside.contains(to) && reaches(from))
 }
 
 // linkFaults are the current faults of the network. A published value is never changed.
@@ -30,11 +32,10 @@ type linkFaults struct {
 	slow, lossy, cut linkSet
 	delay, jitter    time.Duration // of slow
 	loss             float64       // of lossy
-	everywhere       time.Duration // added to all links
-	gone             netip.Addr
+	everywhere       time.Duration // added to all links between hosts
+	unsteady         time.Duration // and up to this much more
+	gone             site
 }
-
-func (w *sickWorld) addrOf(m *machine) netip.Addr { return netip.MustParseAddr(w.networkHost(m).IP()) }
 
 func (w *sickWorld) installLinks() {
 	w.links.Store(&linkFaults{})
@@ -55,51 +56,58 @@ func (w *sickWorld) expireConnections() {
 
 func (w *sickWorld) changeLinks(change func(*linkFaults)) {
 	l, network := *w.links.Load(), memnet.Of(w.cluster)
+	at := w.campus.siteAt
 	change(&l)
 	w.links.Store(&l)
 
 	network.Delay(func(from, to netip.Addr) time.Duration {
-		switch {
+		switch a, b := at(from), at(to); {
 		case from == to:
 			return 0
-		case l.slow.has(from, to):
+		case a.sharesHost(b):
+			return w.drawn.Latency / localSpeedup
+		case l.slow.has(a, b):
 			return l.delay + rand.N(l.jitter+1)
+		case l.unsteady > 0:
+			return w.drawn.Latency + rand.N(l.unsteady)
 		}
 
 		return w.drawn.Latency + l.everywhere
 	})
 	network.Lose(func(from, to netip.Addr) float64 {
-		if l.lossy.has(from, to) {
+		if l.lossy.has(at(from), at(to)) {
 			return l.loss
 		}
 
 		return 0
 	})
 	network.CutWhere(func(way memnet.Way) bool {
-		return l.cut.has(way.From, way.To) || way.From == l.gone || way.To == l.gone
+		from, to := at(way.From), at(way.To)
+
+		return l.cut.has(from, to) || l.gone.contains(from) || l.gone.contains(to)
 	})
 }
 
-// drawLinks selects links of a machine, and notes what happens to them.
-func (w *sickWorld) drawLinks(m *machine, what string) linkSet {
-	s, peers := linkSet{host: w.addrOf(m)}, "all"
+// drawLinks selects links of the sick host or zone, and notes what happens to them.
+func (w *sickWorld) drawLinks(what string) linkSet {
+	s, peers := linkSet{inside: *w.victim.Load()}, "all"
 
 	if chance(w.faults, 30) {
-		peer := pick(w.faults, without(w.machines, m)...)
-		s.peer, peers = w.addrOf(peer), peer.name
+		s.peer = pick(w.faults, without(w.machines, w.sickMachines()...)...).site
+		peers = s.peer.String()
 	}
 
 	way := pick(w.faults, "to and from", "to and from", "to", "from")
 	s.out, s.in = way != "from", way != "to"
-	w.notef("FAULT the links of %s %s %s %s", m, way, peers, what)
+	w.notef("FAULT the links of %v %s %s %s", s.inside, way, peers, what)
 
 	return s
 }
 
-func (w *sickWorld) slowLinks(m *machine) func() {
+func (w *sickWorld) slowLinks() func() {
 	delay := pickMillis(w.faults, 150, 400, 600, 600, 1200, 3000)
 	jitter := pick(w.faults, 0, 0, delay)
-	s := w.drawLinks(m, fmt.Sprintf("take %v, and up to %v more", delay, jitter))
+	s := w.drawLinks(fmt.Sprintf("take %v, and up to %v more", delay, jitter))
 	w.changeLinks(func(l *linkFaults) {
 		l.slow = s
 		l.delay, l.jitter = delay, jitter
@@ -108,9 +116,9 @@ func (w *sickWorld) slowLinks(m *machine) func() {
 	return func() { w.changeLinks(func(l *linkFaults) { l.slow = linkSet{} }) }
 }
 
-func (w *sickWorld) lossyLinks(m *machine) func() {
+func (w *sickWorld) lossyLinks() func() {
 	percent := pick(w.faults, 5, 15, 30, 50)
-	s := w.drawLinks(m, fmt.Sprintf("lose %d%%", percent))
+	s := w.drawLinks(fmt.Sprintf("lose %d%%", percent))
 	w.changeLinks(func(l *linkFaults) { l.lossy, l.loss = s, float64(percent)/100 })
 
 	return func() { w.changeLinks(func(l *linkFaults) { l.lossy = linkSet{} }) }
@@ -134,17 +142,17 @@ func (w *sickWorld) repeatedly(interval time.Duration, f func()) (cure func()) {
 	return func() { cured = true }
 }
 
-func (w *sickWorld) cutLinks(m *machine) func() {
+func (w *sickWorld) cutLinks() func() {
 	heal := func() { w.changeLinks(func(l *linkFaults) { l.cut = linkSet{} }) }
 
 	if chance(w.faults, 75) {
-		s := w.drawLinks(m, "are cut")
+		s := w.drawLinks("are cut")
 		w.changeLinks(func(l *linkFaults) { l.cut = s })
 
 		return heal
 	}
 
-	s, other := w.drawLinks(m, "flap"), linkSet{}
+	s, other := w.drawLinks("flap"), linkSet{}
 	stop := w.repeatedly(2*time.Second, func() {
 		w.changeLinks(func(l *linkFaults) { l.cut = s })
 		s, other = other, s
@@ -153,9 +161,11 @@ func (w *sickWorld) cutLinks(m *machine) func() {
 	return func() { stop(); heal() }
 }
 
-func (w *sickWorld) resetConnections(m *machine) func() {
+func (w *sickWorld) resetConnections() func() {
 	interval := pickMillis(w.faults, 100, 300, 1000, 4000)
-	s := w.drawLinks(m, fmt.Sprint("are reset about every ", interval))
+	s := w.drawLinks(fmt.Sprint("are reset about every ", interval))
 
-	return w.repeatedly(interval, func() { memnet.Of(w.cluster).Reset(func(way memnet.Way) bool { return s.has(way.From, way.To) }) })
+	return w.repeatedly(interval, func() {
+		memnet.Of(w.cluster).Reset(func(way memnet.Way) bool { return s.has(w.campus.siteAt(way.From), w.campus.siteAt(way.To)) })
+	})
 }

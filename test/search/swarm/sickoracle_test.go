@@ -35,8 +35,7 @@ func (w *sickWorld) overdue(since time.Time, bound time.Duration) bool {
 
 // healthyRuns returns the nodes of the healthy machines, in random order.
 func (w *sickWorld) healthyRuns() []*run {
-	victim := w.victim.Load()
-	runs := slices.DeleteFunc(slices.Clone(*w.running.Load()), func(r *run) bool { return victim != nil && r.name == victim.name })
+	runs := slices.DeleteFunc(slices.Clone(*w.running.Load()), func(r *run) bool { return w.sick(r.name) })
 	rand.Shuffle(len(runs), func(i, j int) { runs[i], runs[j] = runs[j], runs[i] })
 
 	return runs
@@ -128,7 +127,7 @@ func (w *sickWorld) requireAllServed(ctx context.Context) {
 	}
 }
 
-// mirrored returns an error unless every shard has an owner and a mirror that run.
+// mirrored returns an error unless every shard has an owner and a mirror that run, and that do not fail together.
 func (w *sickWorld) mirrored(ctx context.Context) error {
 	c, s, err := w.consultHealthy(ctx)
 	if err != nil {
@@ -141,13 +140,43 @@ func (w *sickWorld) mirrored(ctx context.Context) error {
 	}
 
 	for _, o := range owners {
-		if !runs(o.Owner) || !runs(o.Mirror) {
+		if !runs(o.Owner) || !runs(o.Mirror) || w.domainOf(o.Owner) == w.domainOf(o.Mirror) {
 			return fmt.Errorf("shard %d is %s, with the owner %q and the mirror %q (assigned: %q); %q",
 				o.Shard, o.State, o.Owner, o.Mirror, o.AssignedMirror, s.Reasons)
 		}
 	}
 
 	return errors.Join(err, unless(len(owners) == int(w.drawn.Shards), "%d shards are listed", len(owners)))
+}
+
+// domainOf returns the largest domain of a node whose failure the cluster must survive.
+func (w *sickWorld) domainOf(node string) site { return w.campus.domain(w.campus.siteOf(hostOf(node))) }
+
+// votesSpread returns an error if one host or zone has so many votes that the others lack a majority.
+func (w *sickWorld) votesSpread(ctx context.Context) error {
+	if w.Layout.Hosts == 0 {
+		return nil
+	}
+
+	c, _, err := w.consultHealthy(ctx)
+	if err != nil {
+		return err
+	}
+
+	members, err := c.Members(ctx)
+	voters := slices.DeleteFunc(members, func(m admin.Member) bool { return m.Raft != admin.RaftVoter && m.Raft != admin.RaftLeader })
+	votes := map[site]int{}
+
+	for _, m := range voters {
+		domain := w.domainOf(m.Node)
+		votes[domain]++
+
+		if 2*votes[domain] >= len(voters) {
+			return fmt.Errorf("%v has %d of %d votes", domain, votes[domain], len(voters))
+		}
+	}
+
+	return err
 }
 
 func (w *sickWorld) requireMirrors(ctx context.Context) {
@@ -252,10 +281,9 @@ var judgedEvents = []string{"member.suspended", "member.given_up", "shard.taken_
 
 func (w *sickWorld) judgeEvent(e admin.Event) {
 	at := w.journal.clock(e.Time)
-	victim := w.victim.Load()
 	name := hostOf(e.Node)
 	left, deleted := w.departed[name]
-	healthy := (victim == nil || name != victim.name) && (!deleted || e.Time.Before(left)) && w.drawn.trouble != allCrash
+	healthy := !w.sick(name) && (!deleted || e.Time.Before(left)) && w.drawn.trouble != allCrash
 
 	w.notef("  at %s: %s", at, e.Text)
 
@@ -265,6 +293,10 @@ func (w *sickWorld) judgeEvent(e admin.Event) {
 			w.violatef("healthy machine", "at %s: %s", at, e.Text)
 		}
 	case "shard.taken_over":
+		if w.drawn.trouble == allJitter {
+			w.violatef("needless failover", "at %s: %s", at, e.Text)
+		}
+
 		for _, shard := range e.Shards {
 			w.failovers[shard]++
 			if w.failovers[shard] > 1 && w.drawn.trouble == allSlow {

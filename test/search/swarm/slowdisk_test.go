@@ -38,7 +38,7 @@ func withSlowDisks(p plan) plan {
 func (w *world) slowDisks(r *rand.Rand) {
 	delay := pick(r, 200*time.Millisecond, 700*time.Millisecond, 1500*time.Millisecond, 3*time.Second)
 	span := pick(r, 10*time.Second, 30*time.Second)
-	victims := w.victims(r, pick(r, 1, 2, len(w.machines), len(w.machines)))
+	victims := w.withNeighbors(w.victims(r, pick(r, 1, 2, len(w.machines), len(w.machines))))
 	w.notef("the syncs of %v take %v for %v", victims, delay, span)
 
 	for _, m := range victims {

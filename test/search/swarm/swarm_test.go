@@ -26,7 +26,13 @@ var (
 )
 
 // ownSeeds run without -seed.
-var ownSeeds = slices.Concat(volatileSeeds, defaultSeeds, swarmAppSeeds)
+var ownSeeds = slices.Concat(flatSeeds, layoutSeeds)
+
+// flatSeeds never draw a layout, because they were chosen for what they reach with one node on each host.
+var flatSeeds = slices.Concat(volatileSeeds, defaultSeeds, swarmAppSeeds)
+
+// layoutSeeds draw a layout.
+var layoutSeeds = []uint64{}
 
 // defaultSeeds draw the defaults.
 var defaultSeeds = []uint64{7009, 7020, 7023, 7025, 7038, 7047, 7050, 7067, 7082, 7097}
@@ -64,7 +70,7 @@ func drawSwarmPlan(seed uint64) plan {
 	p = withStanding(withCrashLoop(p))
 	p = withBackups(p)
 
-	return withApplication(withGrowth(withTakeover(p)))
+	return withLayout(withApplication(withGrowth(withTakeover(p))))
 }
 
 func TestSwarm(t *testing.T) {

@@ -60,6 +60,8 @@ type world struct {
 	lastVolatile time.Time // when a node without a store last ran
 	lastCompany  time.Time // when there was last a second machine, which could hold a mirror
 
+	campus   *campus
+	spread   *spreadOracle
 	journal  *journal
 	oracle   *oracle
 	model    *model // of the generated application; nil without one
@@ -71,7 +73,7 @@ type world struct {
 	carts    cartTable
 	running  atomic.Pointer[[]*run]
 	slow     atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
-	victim   atomic.Pointer[machine]    // the sick machine of TestSickMachine
+	victim   atomic.Pointer[site]       // the sick host or zone of TestSickMachine
 	unjammed atomic.Bool                // the abandoned handler of resetHungProcess may return
 	barred   sync.Map                   // the serials of the automatic releases that may run nothing
 	deadly   atomic.Bool                // activating deadlyKey crashes a node
@@ -104,6 +106,8 @@ func newWorld(t *testing.T, p plan) *world {
 	}
 	w.oracle = newOracle(w.journal, p.Shards)
 	w.oracle.protected = p.Defaults
+	w.campus = newCampus(p.seed, p.Layout)
+	w.spread = newSpreadOracle(w.journal, w.campus.siteOf)
 	w.publish()
 
 	if p.App.Steps > 0 {
@@ -116,6 +120,8 @@ func newWorld(t *testing.T, p plan) *world {
 			return 0
 		case slow != nil && (from == *slow || to == *slow):
 			return slowLatency
+		case w.campus.siteAt(from).sharesHost(w.campus.siteAt(to)):
+			return p.Latency / localSpeedup
 		}
 
 		return p.Latency
@@ -190,6 +196,7 @@ func (w *world) sleep(d time.Duration) {
 		}
 
 		w.supervise()
+		w.noteTroubles()
 
 		if w.journal.violated() {
 			w.t.FailNow()
