@@ -25,7 +25,7 @@ func Balance(t *ownership.Table, settled func(*ownership.Member) bool) []ownersh
 	for _, release := range Releases(t) {
 		hosts := Eligible(t, func(m *ownership.Member) bool { return m.Release == release && settled(m) })
 		if load.uneven(hosts) {
-			moves = append(moves, load.level(hosts, below(t, hosts, balanceBelow), movable(t, hosts))...)
+			moves = append(moves, load.level(t, hosts, below(t, hosts, balanceBelow))...)
 		}
 	}
 
@@ -55,41 +55,47 @@ func (l Load) uneven(hosts []segue.NodeID) bool {
 }
 
 // level returns moves that bring the loads of hosts to within one shard of each other, or as close as the movable
-// shards allow. Only targets receive shards. It updates l with the moves.
-func (l Load) level(hosts, targets []segue.NodeID, of map[segue.NodeID][]segue.ShardID) []ownership.Move {
-	var (
-		moves []ownership.Move
-		order = func(a, b segue.NodeID) int { return cmp.Compare(l[a], l[b]) }
-		full  = slices.Clone(hosts) // hosts that still have a movable shard
-	)
+// shards and their protection allow. Only targets receive shards. It updates l with the moves.
+//
+// A host cannot give to its neighbour in a failure domain. A third host does, and then has room for the shards of the first.
+func (l Load) level(t *ownership.Table, hosts, targets []segue.NodeID) (moves []ownership.Move) {
+	of := movable(t, hosts)
 
-	for {
-		full = slices.DeleteFunc(full, func(id segue.NodeID) bool { return len(of[id]) == 0 })
-		if len(full) == 0 || len(targets) == 0 {
-			return moves
+	for made := -1; made < len(moves); {
+		made = len(moves)
+
+		for givers := hosts; len(givers) > 0; {
+			from := slices.MaxFunc(givers, func(a, b segue.NodeID) int { return cmp.Compare(l[a], l[b]) })
+			lower := slices.DeleteFunc(slices.Clone(targets), func(to segue.NodeID) bool { return l[from]-l[to] < 2 })
+
+			i := slices.IndexFunc(of[from], func(id segue.ShardID) bool { return len(protecting(t, t.At(id), lower)) > 0 })
+			if i < 0 {
+				givers = without(givers, from)
+
+				continue
+			}
+
+			to, _ := l.Take(protecting(t, t.At(of[from][i]), lower))
+			moves = append(moves, ownership.Move{Shard: of[from][i], To: to})
+			of[from] = slices.Delete(of[from], i, i+1)
+			l[from]--
 		}
-
-		from, to := slices.MaxFunc(full, order), slices.MinFunc(targets, order)
-		if l[from]-l[to] < 2 {
-			return moves
-		}
-
-		moves = append(moves, ownership.Move{Shard: of[from][0], To: to})
-		of[from] = of[from][1:]
-		l[from]--
-		l[to]++
 	}
+
+	return moves
 }
 
-// movable returns, for each serving host, its shards that have no assignment, session or hold.
+// movable returns, for each serving host, its shards that have no assignment, session or hold, and whose mirror is not being
+// replaced: the replacement suits only the present owner.
 func movable(t *ownership.Table, hosts []segue.NodeID) map[segue.NodeID][]segue.ShardID {
 	of := map[segue.NodeID][]segue.ShardID{}
 
 	for i := range t.Shards {
 		s := &t.Shards[i]
 		idle := s.Assigned.IsZero() && s.Session.ID == 0 && s.Hold.Reason == ""
+		replaced := s.Mirror.Session != 0 && cmp.Or(s.AssignedMirror, s.Mirror.Node) != s.Mirror.Node
 
-		if idle && slices.Contains(hosts, s.Owner) && t.Serves(s.Owner, s.OwnerInc) {
+		if idle && !replaced && slices.Contains(hosts, s.Owner) && t.Serves(s.Owner, s.OwnerInc) {
 			of[s.Owner] = append(of[s.Owner], segue.ShardID(i))
 		}
 	}

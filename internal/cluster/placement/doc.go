@@ -9,7 +9,8 @@
 // Equal tables yield equal results. No shard is assigned to a fenced or draining node, or to a
 // keeper. Every command is accepted by the table for which it was computed. A function returns
 // no more commands once its commands were applied, and never undoes the work of an active
-// rollout. Receiving nodes end up with shard counts as even as their existing load allows.
+// rollout. No move brings the copies of a shard closer together while a farther node has room; see [Route].
+// Within that rule, receiving nodes end up with shard counts as even as their existing load allows.
 //
 // # Limitations
 //

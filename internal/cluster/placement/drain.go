@@ -12,8 +12,8 @@ import (
 //
 // The node's shards go to the release that [Heading] returns, which may be its own. During a forward rollout they
 // go to a peer of the same release, so that the new release gets no more than the stage's share, and to the new
-// release only if no peer is left. Moves to eligible nodes are not changed. The node's profile can exclude
-// releases that are not approved; see [ownership.Heirs].
+// release only if no peer is left. A shard that [Route] sends to a stopover stays there. Moves to eligible nodes are changed
+// only to protect the shard. The node's profile can exclude releases that are not approved; see [ownership.Heirs].
 //
 // A held shard has failed to move to another release. It is tried once with a peer of the same release, which
 // needs no conversion, and otherwise stays. Parked processes move without being decoded. Moves to the draining
@@ -27,7 +27,7 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 
 	heirs := heirsOf(t, node)
 	d := drain{
-		t: t, load: LoadOf(t), holders: rights.Holders(t),
+		t: t, heirs: heirs, load: LoadOf(t), holders: rights.Holders(t),
 		any: Hosts(heirs, Any), peers: Hosts(heirs, OfRelease(m.Release)), fallbackHosts: fallbackHosts(heirs, m.Release),
 	}
 
@@ -37,7 +37,11 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 			// The shard belongs to a previous incarnation, so this one cannot hand it off.
 		case s.Owner == node && s.Hold.Reason != "":
 			d.held(id, s)
-		case s.Owner == node && !slices.Contains(d.any, s.Assigned):
+		case s.Owner == node && slices.Contains(d.peers, s.Assigned): // perhaps after a hold, so the release must not change
+			if improvable(heirs, s, d.peers) {
+				d.move(id, d.peers)
+			}
+		case s.Owner == node && (!slices.Contains(d.any, s.Assigned) || improvable(heirs, s, d.fallbackHosts)):
 			d.move(id, d.fallbackHosts)
 		case s.Owner != node && s.Assigned == node && (!t.Members[s.Owner].Draining || len(d.any) == 0):
 			// Cancel the move to this node. A draining owner redirects it instead, if there is another host.
@@ -53,7 +57,7 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 
 // drain gathers the moves off one node.
 type drain struct {
-	t                         *ownership.Table
+	t, heirs                  *ownership.Table
 	load                      Load
 	any, peers, fallbackHosts []segue.NodeID
 	holders                   map[segue.NodeID]bool
@@ -68,8 +72,8 @@ func (d *drain) move(id segue.ShardID, hosts []segue.NodeID) {
 	s := d.t.At(id)
 	if s.Mirror.Session != 0 && slices.Contains(hosts, s.Mirror.Node) {
 		hosts = []segue.NodeID{s.Mirror.Node} // the mirror already has the state
-	} else if !s.AssignedMirror.IsZero() {
-		hosts = Farthest(d.t, s.Owner, hosts) // source and target have the only copies during the move, so they should not fail together
+	} else {
+		hosts = Route(d.heirs, s, hosts)
 	}
 
 	to, ok := d.load.Take(hosts)

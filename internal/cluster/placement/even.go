@@ -123,7 +123,7 @@ func (b *MirrorBalancer) steepest(t *ownership.Table, load mirrorLoad, hosts, ta
 			}
 
 			spread := load.pairs[pair{s.Owner, from}] - load.pairs[pair{s.Owner, to}]
-			if (difference > most || spread > spreads) && t.Overlap(s.Owner, to) <= t.Overlap(s.Owner, from) {
+			if (difference > most || spread > spreads) && protects(t, s, to) {
 				best = ownership.Move{Shard: id, To: to}
 				most, spreads = difference, spread
 			}

@@ -41,7 +41,7 @@ func Home(t *ownership.Table) []ownership.Command {
 			continue
 		}
 
-		if to, ok := load.Take(hosts); ok {
+		if to, ok := load.Take(Apart(t, s, hosts)); ok {
 			moves = append(moves, ownership.Move{Shard: id, To: to})
 
 			if s.Hold.Reason != "" && t.Isolated(id) == nil { // a quarantined process keeps its hold, which records the reason

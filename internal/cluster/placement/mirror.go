@@ -13,11 +13,11 @@ import (
 // Mirrors returns the commands that assign a mirror to exactly the shards that need one. The callback reports
 // whether a shard needs a mirror, and whether that is known. Moving shards are skipped.
 //
-// A mirror preferably runs the owner's release, then is in another failure domain, then has a low load; during a
-// rollout the failure domain comes first. A mirror in sync is replaced if its node drains or is sick, or a better failure
-// domain becomes available. After a rollout and its [ExtendedTrial] it is also replaced if it runs another release
-// than the owner, because a failover would return the shard to that release. The old mirror stays until the owner has
-// synchronized the replacement, except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
+// A mirror preferably is in another failure domain, then runs the owner's release, then has a low load. A mirror in sync is
+// replaced if its node drains or is sick, or a better failure domain becomes available; outside a rollout it does not leave the
+// owner's release for that. After a rollout and its [ExtendedTrial] it returns to the owner's release if that [protects] the
+// shard, because a failover would change the release. The old mirror stays until the owner has synchronized the replacement,
+// except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
 func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)) []ownership.Command {
 	t = distrustHolders(t)
 
@@ -130,15 +130,12 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 		return current.Node
 	}
 
-	others := slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool { return id == s.Owner })
+	others := without(hosts, s.Owner)
 	if len(others) == 0 && s.Mirror.Session == 0 {
 		others = lastResortMirrors(t, s)
 	}
 
 	others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() })
-	if !active {
-		others = prefer(others, ofRelease)
-	}
 
 	// A node that was just dropped may be sick without knowing it yet, and would replace the copy that it keeps.
 	if s.Mirror.Session == 0 {
@@ -147,7 +144,7 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 
 	improves := func(id segue.NodeID) bool {
 		if (!active || t.Overlap(s.Owner, id) == shared) && ofRelease(id) != ofRelease(current.Node) {
-			return ofRelease(id)
+			return ofRelease(id) && protects(t, s, id)
 		}
 
 		return t.Overlap(s.Owner, id) < shared && t.Reported(s.Owner, current.Node, id) && !t.Profiles[id].Restricted()
@@ -160,11 +157,16 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 		}
 	}
 
+	others = Farthest(t, s.Owner, others)
+	if !active {
+		others = prefer(others, ofRelease)
+	}
+
 	if len(others) == 0 || slices.Contains(others, s.AssignedMirror) {
 		return s.AssignedMirror
 	}
 
-	return load.least(s.Owner, prefer(Farthest(t, s.Owner, others), ofRelease))
+	return load.least(s.Owner, prefer(others, ofRelease))
 }
 
 // hasUsableMirror reports whether a shard has a mirror on a node that is neither leaving nor unwell.
@@ -181,6 +183,11 @@ func prefer(hosts []segue.NodeID, match func(segue.NodeID) bool) []segue.NodeID 
 	}
 
 	return slices.DeleteFunc(hosts, func(id segue.NodeID) bool { return !match(id) })
+}
+
+// without returns the hosts other than a node.
+func without(hosts []segue.NodeID, node segue.NodeID) []segue.NodeID {
+	return slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool { return id == node })
 }
 
 // blocksRejoin reports whether a shard's mirror prevents a quarantined process, which the mirror lacks, from

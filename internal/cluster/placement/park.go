@@ -59,7 +59,7 @@ func park(t *ownership.Table, node segue.NodeID, selected func(segue.ShardID, *o
 			continue
 		}
 
-		to, ok := load.Take(parkingHosts(t, id, hosts))
+		to, ok := load.Take(Apart(t, s, parkingHosts(t, id, hosts)))
 		if !ok {
 			continue
 		}

@@ -8,8 +8,8 @@ import (
 )
 
 // Redirect returns the commands that turn shards away from targets that are suspended or decline more state, for lack of
-// memory or of a working store. A load-balancing move is canceled. A move of the active rollout goes to another node of the
-// target's release, and waits if there is none. [Drain] redirects its own moves.
+// memory or of a working store, and from those that would weaken their protection. A load-balancing move is canceled. A move
+// of the active rollout takes another route to the target's release, and waits if there is none. [Drain] redirects its own moves.
 func Redirect(t *ownership.Table) []ownership.Command {
 	var cancelled, redirected []ownership.Move
 
@@ -19,29 +19,46 @@ func Redirect(t *ownership.Table) []ownership.Command {
 	for i := range t.Shards {
 		id, s := segue.ShardID(i), &t.Shards[i]
 
-		switch {
-		case s.Assigned.IsZero() || accepts(t, s.Assigned) || s.Hold.Reason != "":
+		switch declined := !accepts(t, s.Assigned); {
+		case s.Assigned.IsZero() || s.Hold.Reason != "" || (!declined && !misdirected(t, s)):
 		case s.Mirror.Node == s.Assigned: // the target already holds the state
-		case s.Cause == ownership.CauseNone:
+		case s.Cause == ownership.CauseNone, declined && StopsOver(s):
 			cancelled = append(cancelled, ownership.Move{Shard: id})
 		case active && s.Cause == ownership.CauseRollout && s.Rollout == ro.Revision:
-			if to, ok := load.Take(withHeadroom(t, Eligible(t, OfRelease(t.Members[s.Assigned].Release)))); ok {
+			hosts := withHeadroom(t, Eligible(t, OfRelease(t.Members[s.Assigned].Release)))
+			if len(hosts) > 0 && (declined || improvable(t, s, hosts)) {
+				to, _ := load.Take(Route(t, s, hosts))
 				redirected = append(redirected, ownership.Move{Shard: id, To: to})
 			}
 		}
 	}
 
-	var cmds []ownership.Command
-	if len(cancelled) > 0 {
-		cmds = append(cmds, ownership.Assign{Moves: cancelled})
+	return append(reassign(cancelled, ownership.CauseNone, nil), RolloutMoves(t, ro, redirected)...)
+}
+
+// RolloutMoves returns the commands that make moves for a rollout. A move to a stopover names no revision, so that the
+// rollout's ledger does not count it.
+func RolloutMoves(t *ownership.Table, ro *ownership.Rollout, moves []ownership.Move) []ownership.Command {
+	var direct, stopovers []ownership.Move
+
+	for _, move := range moves {
+		if t.Members[move.To].Release == t.Members[t.At(move.Shard).Owner].Release {
+			stopovers = append(stopovers, move)
+		} else {
+			direct = append(direct, move)
+		}
 	}
 
-	if len(redirected) > 0 {
-		cmds = append(cmds, ownership.Assign{Moves: redirected, Cause: ownership.CauseRollout, Rollout: ro.Revision})
+	cmds := reassign(stopovers, ownership.CauseRollout, nil)
+	if len(direct) > 0 {
+		cmds = append(cmds, ownership.Assign{Moves: direct, Cause: ownership.CauseRollout, Rollout: ro.Revision})
 	}
 
 	return cmds
 }
+
+// StopsOver reports whether a rollout is moving a shard to a stopover; see [Route].
+func StopsOver(s *ownership.Shard) bool { return s.Cause == ownership.CauseRollout && s.Rollout == 0 }
 
 // withHeadroom returns the hosts that are not suspended, and do not decline state.
 func withHeadroom(t *ownership.Table, hosts []segue.NodeID) []segue.NodeID {

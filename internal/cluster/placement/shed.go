@@ -71,10 +71,7 @@ func shedMirrors(t *ownership.Table, from segue.NodeID, targets []segue.NodeID, 
 			return nil
 		}
 
-		others := slices.DeleteFunc(slices.Clone(targets), func(to segue.NodeID) bool {
-			return to == s.Owner || t.Overlap(s.Owner, to) > t.Overlap(s.Owner, from)
-		})
-		if to, ok := load.Take(others); ok {
+		if to, ok := load.Take(protecting(t, s, without(targets, s.Owner))); ok {
 			all = append(all, ownership.Move{Shard: segue.ShardID(i), To: to})
 		}
 	}
@@ -95,7 +92,7 @@ func shareOf[T segue.ShardID | ownership.Move](candidates []T, round int) []T {
 // sheddingMirror reports whether [Shed] has chosen a replacement, among hosts, for the mirror of a shard.
 func sheddingMirror(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) bool {
 	return t.Profiles[s.Mirror.Node].LowMemory && s.AssignedMirror != s.Owner && slices.Contains(hosts, s.AssignedMirror) &&
-		t.Members[s.AssignedMirror].Release == t.Members[s.Mirror.Node].Release
+		t.Members[s.AssignedMirror].Release == t.Members[s.Mirror.Node].Release && protects(t, s, s.AssignedMirror)
 }
 
 // shed returns one round of moves away from a host.
@@ -105,9 +102,15 @@ func (l Load) shed(t *ownership.Table, from segue.NodeID, targets []segue.NodeID
 	}
 
 	for _, id := range shareOf(movable(t, []segue.NodeID{from})[from], round) {
-		// A move to the mirror only swaps the roles, and frees nothing.
-		others := slices.DeleteFunc(slices.Clone(targets), func(to segue.NodeID) bool { return to == t.Shards[id].Mirror.Node })
-		if to, ok := l.Take(others); ok {
+		s := t.At(id)
+		others := without(targets, s.Mirror.Node) // a move to the mirror only swaps the roles, and frees nothing
+
+		next := protecting(t, s, others)
+		if len(next) == 0 && slices.Contains(Route(t, s, others), s.Mirror.Node) {
+			next = []segue.NodeID{s.Mirror.Node} // after the swap, shedMirrors can use the targets
+		}
+
+		if to, ok := l.Take(next); ok {
 			moves = append(moves, ownership.Move{Shard: id, To: to})
 		}
 	}

@@ -36,7 +36,8 @@
 //
 // Equal tables yield equal commands. The table accepts each of them, and applying them changes
 // it. No shard is assigned to a fenced or draining node, or to a keeper. Only needed shards exceed
-// a stage's share. Shards are taken from their owners and spread over the hosts evenly. Without
+// a stage's share. Shards are taken from their owners and spread over the hosts evenly, as far as
+// [placement.Route] allows, which may move a shard within its release first. Without
 // further failures, a rollout ends in a bounded number of steps. An aborted one leaves only
 // held shards on its release, and ends as failed if there are any.
 //

@@ -87,14 +87,15 @@ func (p *plan) assign(ids []segue.ShardID, n int, hosts []segue.NodeID) {
 	}
 }
 
-// targets returns the hosts that may receive a shard. If its owner will become the mirror, it returns only
-// those that are least likely to fail together with the owner.
+// targets returns the nodes that may receive a shard on its way to hosts. In a bake, even the owner of an unmirrored shard
+// becomes its mirror.
 func (p *plan) targets(id segue.ShardID, hosts []segue.NodeID) []segue.NodeID {
-	if s := &p.t.Shards[id]; (p.ro.Bake > 0 && !p.ro.Back()) || !s.AssignedMirror.IsZero() {
-		return placement.Farthest(p.t, s.Owner, hosts)
+	s := p.t.At(id)
+	if p.ro.Bake > 0 && !p.ro.Back() {
+		hosts = placement.Farthest(p.t, s.Owner, hosts)
 	}
 
-	return hosts
+	return placement.Route(p.t, s, hosts)
 }
 
 // swap assigns up to n of the shards to their mirrors, which needs no state transfer. It returns the other shards
@@ -128,15 +129,8 @@ func (p *plan) unhold(id segue.ShardID) {
 }
 
 func (p *plan) commands() []ownership.Command {
-	var cmds []ownership.Command
-
 	// Assign before lifting holds, so that no shard starts moving to an outdated target.
-	for _, moves := range [][]ownership.Move{p.canceledMoves, p.moves} {
-		if len(moves) > 0 {
-			cmds = append(cmds, ownership.Assign{Moves: moves, Cause: ownership.CauseRollout, Rollout: p.ro.Revision})
-		}
-	}
-
+	cmds := append(placement.RolloutMoves(p.t, p.ro, p.canceledMoves), placement.RolloutMoves(p.t, p.ro, p.moves)...)
 	if len(p.unheld) > 0 {
 		cmds = append(cmds, ownership.Unhold{Shards: p.unheld})
 	}

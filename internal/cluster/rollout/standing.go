@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/placement"
 )
 
 // standing is a shard's position relative to the release that it should move to.
@@ -9,7 +10,7 @@ type standing uint8
 
 const (
 	at      standing = iota + 1 // owned by the release, assigned nowhere else
-	coming                      // assigned to the release; or on it, but the owner is dead or a canceled handoff is still open
+	coming                      // assigned to the release or a stopover; or on it, with a dead owner or an open, canceled handoff
 	held                        // kept away from the release by a hold
 	free                        // elsewhere, may be assigned to the release
 	leaving                     // owned by the release, assigned elsewhere
@@ -46,7 +47,7 @@ func standingOf(t *ownership.Table, s *ownership.Shard, release string, since ui
 		return busy
 	case blocked && s.Hold.Index > since:
 		return held
-	case toRelease && !blocked:
+	case (toRelease || (moving && placement.StopsOver(s))) && !blocked:
 		return coming
 	case !live, moving && !toRelease && !blocked && !balanced(s):
 		return busy

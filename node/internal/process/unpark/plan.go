@@ -69,7 +69,7 @@ func (s *survey) plan(past offers) ([]ownership.Command, offers) {
 			continue
 		}
 
-		to, ok := load.Take(s.equivalent(best, id))
+		to, ok := load.Take(placement.Apart(s.table, s.table.At(id), s.equivalent(best, id)))
 		if !ok {
 			continue
 		}
