@@ -296,7 +296,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.place(t); len(cmds) > 0 {
+	if cmds := w.place(t); len(cmds) > 0 || w.awaitsLocations(t) {
 		return cmds
 	}
 
@@ -358,14 +358,31 @@ func (w *work) balance(t *ownership.Table) []ownership.Command {
 	return w.mirrors.Round(t, time.Now())
 }
 
+// awaitsLocations reports whether a host that this leader has just met has yet to report its profile. Until then it seems to
+// share no failure domain with any node.
+func (w *work) awaitsLocations(t *ownership.Table) bool {
+	const patience = 2 * time.Second
+
+	awaits := false
+
+	for id, m := range t.Members {
+		awaits = (w.known(&m) < patience && m.Hosting && t.Serves(id, m.Inc) && !t.Reported(id)) || awaits
+	}
+
+	return awaits && w.c.cfg.Profile != nil
+}
+
 // settled reports whether a member has been up long enough to take part in rebalancing. A node in a crash loop
 // would lose the shards that it received.
-func (w *work) settled(m *ownership.Member) bool {
+func (w *work) settled(m *ownership.Member) bool { return w.known(m) >= w.c.cfg.BalanceAfter }
+
+// known returns how long ago this leader first saw a member's incarnation.
+func (w *work) known(m *ownership.Member) time.Duration {
 	if w.met[m.Node].inc != m.Inc {
 		w.met[m.Node] = sighting{m.Inc, time.Now()}
 	}
 
-	return time.Since(w.met[m.Node].at) >= w.c.cfg.BalanceAfter
+	return time.Since(w.met[m.Node].at)
 }
 
 // dismiss returns a Leave for each member that asked to leave, is out of Raft's configuration and has no shards,
