@@ -125,6 +125,22 @@ func TestDamagedLogAfterACrash(t *testing.T) {
 	})
 }
 
+func TestScrubReplacesADamagedLog(t *testing.T) {
+	simulate(t, "--durability sync", func(s *site) {
+		s.fillPages()
+		s.fillPages()
+
+		sick, _ := s.holders(0)
+		s.check(os.Remove(s.storeFile(sick) + ".log0"))
+		s.Advance(2 * time.Minute)
+
+		other := s.without(sick)[0]
+		s.Kill(nodesOf(s.machines)...)
+		s.start(s.without(other)...)
+		s.wantPages()
+	})
+}
+
 func TestScrubRebuildsARunningStore(t *testing.T) {
 	for _, text := range []string{"pjournal/", "\x80\x00\x00\x00n", "records"} {
 		t.Run(fmt.Sprintf("%q", text), func(t *testing.T) {
