@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -212,13 +213,7 @@ func guarded(f func() error) (err error) {
 // classify adds the path to an error, and wraps it in the matching error of package store if necessary.
 func classify(path string, err error) error {
 	is := func(conditions ...error) bool {
-		for _, c := range conditions {
-			if errors.Is(err, c) {
-				return true
-			}
-		}
-
-		return false
+		return slices.ContainsFunc(conditions, func(c error) bool { return errors.Is(err, c) })
 	}
 
 	switch {

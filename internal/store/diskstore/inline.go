@@ -67,15 +67,12 @@ func leafValues(page []byte) (values [][]byte, ok bool) {
 			return nil, false
 		}
 
-		element := page[at:]
-		field := func(n int) int64 { return int64(binary.NativeEndian.Uint32(element[4*n:])) } // flags, position, key size, value size
-		start := field(1) + field(2)
-
-		if start+field(3) > int64(len(element)) {
+		value := leafValue(page[at:])
+		if value == nil {
 			return nil, false
 		}
 
-		values = append(values, element[start:start+field(3)])
+		values = append(values, value)
 	}
 
 	return values, true

@@ -158,10 +158,8 @@ func (r *rebuild) run(ctx context.Context, mark Marker) (err error) {
 		return fmt.Errorf("%w: it was rebuilt %d times already; replace the disk", store.ErrDamaged, maxSetAside)
 	}
 
-	if info, err := os.Stat(r.path); err == nil { // a failed attempt would fill the volume
-		if room, total := volume.Space(r.path); total > 0 && room < info.Size() {
-			return fmt.Errorf("%w: a rebuild needs %d free bytes", syscall.ENOSPC, info.Size())
-		}
+	if room, total := volume.Space(r.path); total > 0 && room < fileSize(r.path) { // a failed attempt would fill the volume
+		return fmt.Errorf("%w: a rebuild needs %d free bytes", syscall.ENOSPC, fileSize(r.path))
 	}
 
 	r.damage.SetAside = paths[free]

@@ -117,6 +117,11 @@ func branchKey(element []byte) []byte {
 	return within(element, number(element, 0), number(element, 1))
 }
 
+// leafValue returns the value of an element, whose fields are flags, position, key size and value size, or nil.
+func leafValue(element []byte) []byte {
+	return within(element, number(element, 1)+number(element, 2), number(element, 3))
+}
+
 // number returns a 32-bit field of a page's element.
 func number(element []byte, field int) int64 {
 	return int64(binary.NativeEndian.Uint32(element[4*field:]))
@@ -133,9 +138,8 @@ func within(page []byte, start, size int64) []byte {
 
 func (s *salvage) record(element, hi []byte) {
 	key := within(element, number(element, 1), number(element, 2))
-	value := within(element, number(element, 1)+number(element, 2), number(element, 3))
 
-	if bytes.Compare(key, s.last) <= 0 || (hi != nil && bytes.Compare(key, hi) >= 0) || !s.yield(key, value) {
+	if bytes.Compare(key, s.last) <= 0 || (hi != nil && bytes.Compare(key, hi) >= 0) || !s.yield(key, leafValue(element)) {
 		s.skip(nil)
 
 		return

@@ -56,14 +56,10 @@ func (s *Store) MeasureSpace() Space {
 }
 
 // Size returns the bytes of the store's file and its log.
-func (s *Store) Size() (size int64) {
+func (s *Store) Size() int64 {
 	logs := logPaths(s.path)
 
-	for _, name := range append(logs[:], s.path) {
-		size += fileSize(name)
-	}
-
-	return size
+	return fileSize(s.path) + fileSize(logs[0]) + fileSize(logs[1])
 }
 
 // fileSize returns 0 for a missing file.

@@ -255,10 +255,8 @@ func mayHaveOwnedSince(lineage *cluster.Lineage, inc, earlier segue.Incarnation)
 
 // lastAuditor returns the incarnation that last audited a shard or marked its stored copy as complete, or 0.
 func (w *Writer) lastAuditor(ctx context.Context, shard segue.ShardID) (segue.Incarnation, error) {
-	value, err := boundedReader{w.Store}.Get(ctx, shard, []byte(auditorKey))
-	if _, damaged := errors.AsType[*store.DamagedError](err); damaged || errors.Is(err, store.ErrNotFound) {
-		return 0, nil
-	} else if err != nil {
+	value, _, err := w.lookup(ctx, shard, auditorKey)
+	if err != nil {
 		return 0, fmt.Errorf("read the last owner of shard %d: %w", shard, err)
 	}
 
