@@ -17,12 +17,12 @@ import (
 // Segue 0.4.0 and earlier change a stored shard without updating its coverage. The coverage therefore counts only if
 // every incarnation that may have written since is known to keep it. See docs/internals/admission.md.
 
-// keepsCoverage is the value of [Writer.startKey] for an incarnation that keeps the coverage up to date.
+// keepsCoverage is the value of [backend.startKey] for an incarnation that keeps the coverage up to date.
 const keepsCoverage = "c"
 
 // lookup reads a key that may be absent. A damaged key is found, without a value.
-func (w *Writer) lookup(ctx context.Context, shard segue.ShardID, key string) (value []byte, found bool, err error) {
-	value, err = boundedReader{w.Store}.Get(ctx, shard, []byte(key))
+func (be *backend) lookup(ctx context.Context, shard segue.ShardID, key string) (value []byte, found bool, err error) {
+	value, err = boundedReader{be.Store}.Get(ctx, shard, []byte(key))
 	if _, damaged := errors.AsType[*store.DamagedError](err); damaged || errors.Is(err, store.ErrNotFound) {
 		return nil, damaged, nil
 	}
@@ -31,9 +31,9 @@ func (w *Writer) lookup(ctx context.Context, shard segue.ShardID, key string) (v
 }
 
 // keepCoverage reports whether all the incarnations are known to keep the coverage in this store.
-func (w *Writer) keepCoverage(ctx context.Context, incarnations ...segue.Incarnation) (bool, error) {
+func (be *backend) keepCoverage(ctx context.Context, incarnations ...segue.Incarnation) (bool, error) {
 	for _, inc := range incarnations {
-		if value, _, err := w.lookup(ctx, w.positionShard(inc), string(w.startKey(inc))); string(value) != keepsCoverage {
+		if value, _, err := be.lookup(ctx, be.positionShard(inc), string(be.startKey(inc))); string(value) != keepsCoverage {
 			return false, err
 		}
 	}
@@ -42,24 +42,24 @@ func (w *Writer) keepCoverage(ctx context.Context, incarnations ...segue.Incarna
 }
 
 // dropStaleCoverage deletes all coverage from an embedded store that an older version has used last.
-func (w *Writer) dropStaleCoverage(ctx context.Context) error {
-	if w.shared() {
+func (be *backend) dropStaleCoverage(ctx context.Context) error {
+	if be.shared() {
 		return nil
 	}
 
-	users, _, err := w.lookup(ctx, metaShard, string(nodeKey(w.Cluster.ID())))
+	users, _, err := be.lookup(ctx, metaShard, string(nodeKey(be.Cluster.ID())))
 	if len(users) < 8 {
 		return err
 	}
 
-	if kept, err := w.keepCoverage(ctx, segue.Incarnation(binary.BigEndian.Uint64(users))); kept || err != nil {
+	if kept, err := be.keepCoverage(ctx, segue.Incarnation(binary.BigEndian.Uint64(users))); kept || err != nil {
 		return err
 	}
 
 	var batches []store.Batch
 
-	for shard := range segue.ShardID(w.binding.Shards) {
-		if _, found, err := w.lookup(ctx, shard, coverageKey); err != nil {
+	for shard := range segue.ShardID(be.binding.Shards) {
+		if _, found, err := be.lookup(ctx, shard, coverageKey); err != nil {
 			return err
 		} else if found {
 			batches = append(batches, store.Batch{Shard: shard, Ops: []store.Op{deleteCoverage()}})
@@ -70,7 +70,7 @@ func (w *Writer) dropStaleCoverage(ctx context.Context) error {
 		return nil
 	}
 
-	return w.Store.Write(ctx, batches)
+	return be.Store.Write(ctx, batches)
 }
 
 // readCoverage adds the stored coverage to a load, if it is current. It must run before the audit, which overwrites the key
@@ -163,12 +163,12 @@ func (w *Writer) coverageCurrent(ctx context.Context, shard segue.ShardID, signa
 }
 
 // ended reports whether a stored record holds only the replies of a process that no longer exists.
-func (w *Writer) ended(s handoff.Sealed) bool {
+func (be *backend) ended(s handoff.Sealed) bool {
 	if s.Bytes == nil {
 		return false
 	}
 
-	r, err := s.Record(w.Lifecycle.Clock())
+	r, err := s.Record(be.Lifecycle.Clock())
 
 	return err == nil && r.Codec == handoff.CodecNone && !r.Exists()
 }

@@ -62,7 +62,7 @@ func storedGeneration(ctx context.Context, s store.Reader) (uint64, error) {
 }
 
 // TokenGeneration returns the generation of the fencing tokens that handlers and callers see, which includes the
-// offset from [Writer.recordGeneration]. Writes to the store use t.Generation alone, as in the stores of all
+// offset from [backend.recordGeneration]. Writes to the store use t.Generation alone, as in the stores of all
 // releases.
 func TokenGeneration(t *ownership.Table) uint64 {
 	return t.Generation + notes.TokenOffset.Read(t).Value
@@ -71,13 +71,13 @@ func TokenGeneration(t *ownership.Table) uint64 {
 // recordGeneration returns the change that records the generation of the cluster's tokens in a shared store. If
 // the cluster formed without consulting the store, it first sets an offset that raises the tokens above the former
 // cluster's. It must be called before Store.Bind, which overwrites the former cluster's identity.
-func (w *Writer) recordGeneration(ctx context.Context, t *ownership.Table) (store.Op, error) {
-	bound, err := w.Store.Cluster(ctx)
+func (be *backend) recordGeneration(ctx context.Context, t *ownership.Table) (store.Op, error) {
+	bound, err := be.Store.Cluster(ctx)
 	if err != nil {
 		return store.Op{}, err
 	}
 
-	stored, err := storedGeneration(ctx, w.Store)
+	stored, err := storedGeneration(ctx, be.Store)
 	if err != nil {
 		return store.Op{}, err
 	}
@@ -85,7 +85,7 @@ func (w *Writer) recordGeneration(ctx context.Context, t *ownership.Table) (stor
 	offset := notes.TokenOffset.Read(t)
 
 	if bound.ID != t.ID && bound.Name == t.Cluster && stored >= t.Generation {
-		offset, err = offset.Update(ctx, w.Cluster, generationAfter(stored)-t.Generation)
+		offset, err = offset.Update(ctx, be.Cluster, generationAfter(stored)-t.Generation)
 		if err != nil {
 			return store.Op{}, fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 		}

@@ -23,44 +23,44 @@ type health struct {
 }
 
 // setFault records why the store takes no writes, or with nil that it does. It is not called concurrently.
-func (w *Writer) setFault(cause error) {
-	before := w.health.fault.Load()
+func (be *backend) setFault(cause error) {
+	before := be.health.fault.Load()
 
 	switch {
 	case cause == nil && before == nil:
 	case cause == nil:
-		w.health.fault.Store(nil)
-		w.Log.Info("the store has recovered")
-		w.Lifecycle.Driver().SetStorageFault("")
+		be.health.fault.Store(nil)
+		be.Log.Info("the store has recovered")
+		be.Lifecycle.Driver().SetStorageFault("")
 	default:
 		err := fmt.Errorf("%w: %w", segue.ErrStorage, cause)
-		w.health.fault.Store(&err)
+		be.health.fault.Store(&err)
 
 		switch wrong := errors.Is(cause, errWrongStore); {
 		case wrong && (before == nil || !errors.Is(*before, errWrongStore)):
-			w.Log.Error("refusing to use the store; this node stays unready", "err", cause)
+			be.Log.Error("refusing to use the store; this node stays unready", "err", cause)
 		case before == nil:
-			w.Log.Error("failed to write to the store; refusing durable writes until it recovers", "err", cause)
+			be.Log.Error("failed to write to the store; refusing durable writes until it recovers", "err", cause)
 		}
 
-		w.Lifecycle.Driver().SetStorageFault(err.Error())
+		be.Lifecycle.Driver().SetStorageFault(err.Error())
 	}
 }
 
 // Fault returns an error matching [segue.ErrStorage] while writes fail or a shard cannot be read.
-func (w *Writer) Fault() error {
-	if err := w.health.fault.Load(); err != nil {
+func (be *backend) Fault() error {
+	if err := be.health.fault.Load(); err != nil {
 		return *err
 	}
 
-	w.health.mu.Lock()
-	defer w.health.mu.Unlock()
+	be.health.mu.Lock()
+	defer be.health.mu.Unlock()
 
-	if len(w.health.unreadable) == 0 {
+	if len(be.health.unreadable) == 0 {
 		return nil
 	}
 
-	return w.health.unreadable[slices.Min(slices.Collect(maps.Keys(w.health.unreadable)))]
+	return be.health.unreadable[slices.Min(slices.Collect(maps.Keys(be.health.unreadable)))]
 }
 
 var errUnverified = errors.New("the store has not been reached yet")

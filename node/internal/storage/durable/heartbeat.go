@@ -34,53 +34,53 @@ func heartbeatShard(inc segue.Incarnation) segue.ShardID {
 	return sharedPositionShard(inc) + positionShards
 }
 
-func (w *Writer) heartbeat(value []byte) store.Batch {
-	return store.Batch{Shard: heartbeatShard(w.Cluster.Inc()), Ops: []store.Op{store.Put([]byte(heartbeatKey), value)}}
+func (be *backend) heartbeat(value []byte) store.Batch {
+	return store.Batch{Shard: heartbeatShard(be.Cluster.Inc()), Ops: []store.Op{store.Put([]byte(heartbeatKey), value)}}
 }
 
 // putIdentity records the IDs of this node's cookies in the adopter's identity key.
-func (w *Writer) putIdentity() store.Op {
+func (be *backend) putIdentity() store.Op {
 	cookies := []string{notAdopted}
-	if notes.StoreAdopter.Current(w.Cluster).Value == w.adoptedAs { // the key of a node that loses the race for adoption is never updated
-		cookies = w.Cluster.CookieIDs()
+	if notes.StoreAdopter.Current(be.Cluster).Value == be.adoptedAs { // the key of a node that loses the race for adoption is never updated
+		cookies = be.Cluster.CookieIDs()
 	}
 
-	return store.Put(identityKey(w.binding.ID, w.adoptedAs), []byte(strings.Join(cookies, " ")))
+	return store.Put(identityKey(be.binding.ID, be.adoptedAs), []byte(strings.Join(cookies, " ")))
 }
 
 // facts returns the writes to metaShard that the next cluster reads. This cluster's cookies replace those of its predecessor,
 // which may have been retired since.
-func (w *Writer) facts() []store.Op {
-	ops := []store.Op{w.putIdentity()}
+func (be *backend) facts() []store.Op {
+	ops := []store.Op{be.putIdentity()}
 	if string(ops[0].Value) != notAdopted {
-		ops = append(ops, deleteOtherIdentities(w.binding.ID)...)
+		ops = append(ops, deleteOtherIdentities(be.binding.ID)...)
 	}
 
-	return w.appendUnconsented(ops)
+	return be.appendUnconsented(ops)
 }
 
 // beat writes heartbeats, and the facts that have changed, until ctx is done.
-func (w *Writer) beat(ctx context.Context) {
+func (be *backend) beat(ctx context.Context) {
 	var written []store.Op
 
 	for count, wait := uint64(0), time.Duration(0); clock.Pause(ctx, wait); count, wait = count+1, heartbeatEvery {
-		batches := []store.Batch{w.heartbeat(binary.BigEndian.AppendUint64(w.signature(), count))}
+		batches := []store.Batch{be.heartbeat(binary.BigEndian.AppendUint64(be.signature(), count))}
 
-		facts := w.facts()
+		facts := be.facts()
 		if !slices.EqualFunc(facts, written, func(a, b store.Op) bool { return bytes.Equal(a.Value, b.Value) }) {
 			batches = append(batches, store.Batch{Shard: metaShard, Ops: facts})
 		}
 
-		if w.writeWithin(ctx, stallAfter, batches) {
+		if be.writeWithin(ctx, stallAfter, batches) {
 			written = facts
 		}
 	}
 }
 
-// startHeartbeat runs [Writer.beat] on a shared store. The returned function ends it and records the stop, so that the next
+// startHeartbeat runs [backend.beat] on a shared store. The returned function ends it and records the stop, so that the next
 // cluster need not wait for the heartbeats to cease.
-func (w *Writer) startHeartbeat(ctx context.Context) (signOff func()) {
-	if !w.shared() {
+func (be *backend) startHeartbeat(ctx context.Context) (signOff func()) {
+	if !be.shared() {
 		return func() {}
 	}
 
@@ -89,27 +89,27 @@ func (w *Writer) startHeartbeat(ctx context.Context) (signOff func()) {
 
 	go func() {
 		defer close(stopped)
-		w.beat(beating)
+		be.beat(beating)
 	}()
 
 	return func() {
 		stop()
 		<-stopped
 
-		if w.Fault() == nil {
-			w.writeWithin(ctx, signOffTimeout, []store.Batch{w.heartbeat(w.signature())})
+		if be.Fault() == nil {
+			be.writeWithin(ctx, signOffTimeout, []store.Batch{be.heartbeat(be.signature())})
 		}
 	}
 }
 
 // writeWithin makes one attempt at a write, and reports whether it succeeded. Commits and probes report the store's faults.
-func (w *Writer) writeWithin(ctx context.Context, timeout time.Duration, batches []store.Batch) bool {
+func (be *backend) writeWithin(ctx context.Context, timeout time.Duration, batches []store.Batch) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	err := w.Store.Write(ctx, batches)
+	err := be.Store.Write(ctx, batches)
 	if err != nil {
-		w.Log.DebugContext(ctx, "failed to write a heartbeat to the store", "err", err)
+		be.Log.DebugContext(ctx, "failed to write a heartbeat to the store", "err", err)
 	}
 
 	return err == nil

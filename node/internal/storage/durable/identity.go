@@ -32,47 +32,47 @@ func adopter(t *ownership.Table) segue.Incarnation {
 
 // recognize reads a shared store. It returns the incarnation that adopted it, which is this one
 // if the cluster has no store yet, or an error if the node must not use it.
-func (w *Writer) recognize(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
-	bound, err := w.Store.Cluster(ctx)
+func (be *backend) recognize(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
+	bound, err := be.Store.Cluster(ctx)
 	if err != nil {
 		return 0, err
 	}
 
 	if bound.ID == t.ID {
 		if adopter(t) == 0 {
-			return w.Cluster.Inc(), nil
+			return be.Cluster.Inc(), nil
 		}
 
-		if adopted, err := w.adoptedBy(ctx, t, adopter(t)); adopted || err != nil {
+		if adopted, err := be.adoptedBy(ctx, t, adopter(t)); adopted || err != nil {
 			return adopter(t), err
 		}
 	}
 
-	if w.reliesOnStore(t) {
-		return 0, w.wrongStore(t, bound)
+	if be.reliesOnStore(t) {
+		return 0, be.wrongStore(t, bound)
 	}
 
-	if bound.ID != t.ID && len(w.servedWithoutStore(t)) > 0 {
-		held, err := w.holdsProcesses(ctx, bound.Shards)
+	if bound.ID != t.ID && len(be.servedWithoutStore(t)) > 0 {
+		held, err := be.holdsProcesses(ctx, bound.Shards)
 		if err != nil {
 			return 0, err
 		}
 
 		if held {
-			return 0, w.wouldOverwrite(bound.Name)
+			return 0, be.wouldOverwrite(bound.Name)
 		}
 	}
 
-	return w.Cluster.Inc(), nil
+	return be.Cluster.Inc(), nil
 }
 
 // adoptedBy reports whether the store has an incarnation's identity key. It also accepts a store in which nodes
 // have registered but which has no identity key of this cluster: only versions of Segue that predate those keys
 // have written to it, as with an old backup of the database.
-func (w *Writer) adoptedBy(ctx context.Context, t *ownership.Table, inc segue.Incarnation) (bool, error) {
+func (be *backend) adoptedBy(ctx context.Context, t *ownership.Table, inc segue.Incarnation) (bool, error) {
 	var registered, adopted bool
 
-	for record, err := range store.All(ctx, w.Store, metaShard, store.Query{KeysOnly: true}) {
+	for record, err := range store.All(ctx, be.Store, metaShard, store.Query{KeysOnly: true}) {
 		switch {
 		case err != nil:
 			return false, err
@@ -89,25 +89,25 @@ func (w *Writer) adoptedBy(ctx context.Context, t *ownership.Table, inc segue.In
 }
 
 // reliesOnStore reports whether the cluster has state in a shared store, or nodes that use one.
-func (w *Writer) reliesOnStore(t *ownership.Table) bool {
-	self, adopted := w.Cluster.Inc(), adopter(t) != 0
+func (be *backend) reliesOnStore(t *ownership.Table) bool {
+	self, adopted := be.Cluster.Inc(), adopter(t) != 0
 
 	for id, s := range t.All() {
-		l := w.Cluster.Lineage(id)
+		l := be.Cluster.Lineage(id)
 		if l.Storage == ownership.StorageShared && (s.OwnerInc != self || l.Inherited) && (adopted || !l.Unused) {
 			return true
 		}
 	}
 
-	return slices.ContainsFunc(w.sharers(t), func(m ownership.Member) bool {
+	return slices.ContainsFunc(be.sharers(t), func(m ownership.Member) bool {
 		return m.Inc == adopter(t) || recordedPosition(t, m.Inc) > 0
 	})
 }
 
 // sharers returns the other live members with a shared store.
-func (w *Writer) sharers(t *ownership.Table) (list []ownership.Member) {
+func (be *backend) sharers(t *ownership.Table) (list []ownership.Member) {
 	for _, m := range t.Members {
-		if m.Storage == ownership.StorageShared && !m.Fenced && m.Node != w.Cluster.ID() {
+		if m.Storage == ownership.StorageShared && !m.Fenced && m.Node != be.Cluster.ID() {
 			list = append(list, m)
 		}
 	}
@@ -116,9 +116,9 @@ func (w *Writer) sharers(t *ownership.Table) (list []ownership.Member) {
 }
 
 // servedWithoutStore returns the shards that have had an owner without the shared store.
-func (w *Writer) servedWithoutStore(t *ownership.Table) (shards []segue.ShardID) {
+func (be *backend) servedWithoutStore(t *ownership.Table) (shards []segue.ShardID) {
 	for id, s := range t.All() {
-		l := w.Cluster.Lineage(id)
+		l := be.Cluster.Lineage(id)
 		if (!s.Owner.IsZero() && l.Storage != ownership.StorageShared) || l.Outdated != (segue.Token{}) {
 			shards = append(shards, id)
 		}
@@ -152,24 +152,24 @@ func (w *Writer) checkUnread(ctx context.Context, t *ownership.Table) error {
 }
 
 // checkWritable returns an error if a stored shard has processes that only a former cluster has read.
-func (w *Writer) checkWritable(ctx context.Context, shard segue.ShardID) error {
-	held, err := w.shardHoldsProcesses(ctx, shard)
+func (be *backend) checkWritable(ctx context.Context, shard segue.ShardID) error {
+	held, err := be.shardHoldsProcesses(ctx, shard)
 	if _, damaged := errors.AsType[*store.DamagedError](err); !held && !damaged {
 		return err
 	}
 
 	// The auditor is read last, because another node may replace an empty shard meanwhile.
-	auditor, _, err := w.lookup(ctx, shard, auditorKey)
-	if err == nil && len(auditor) > 0 && w.decodeAuditor(auditor) == 0 {
-		return w.wouldOverwrite(w.binding.Name)
+	auditor, _, err := be.lookup(ctx, shard, auditorKey)
+	if err == nil && len(auditor) > 0 && be.decodeAuditor(auditor) == 0 {
+		return be.wouldOverwrite(be.binding.Name)
 	}
 
 	return err
 }
 
-func (w *Writer) holdsProcesses(ctx context.Context, shards uint32) (bool, error) {
+func (be *backend) holdsProcesses(ctx context.Context, shards uint32) (bool, error) {
 	for shard := range segue.ShardID(shards) {
-		if held, err := w.shardHoldsProcesses(ctx, shard); held || err != nil {
+		if held, err := be.shardHoldsProcesses(ctx, shard); held || err != nil {
 			return held, err
 		}
 	}
@@ -177,18 +177,18 @@ func (w *Writer) holdsProcesses(ctx context.Context, shards uint32) (bool, error
 	return false, nil
 }
 
-func (w *Writer) shardHoldsProcesses(ctx context.Context, shard segue.ShardID) (bool, error) {
-	page, err := w.Store.Scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
+func (be *backend) shardHoldsProcesses(ctx context.Context, shard segue.ShardID) (bool, error) {
+	page, err := be.Store.Scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
 
 	return err == nil && len(page.Records) > 0, err
 }
 
-func (w *Writer) wouldOverwrite(cluster string) error {
+func (be *backend) wouldOverwrite(cluster string) error {
 	return fmt.Errorf("%w: %s holds the processes of a former cluster %q, which this running cluster would overwrite; "+
-		"use an empty database, or stop all nodes and form a new cluster on this one", errWrongStore, w.location(), cluster)
+		"use an empty database, or stop all nodes and form a new cluster on this one", errWrongStore, be.location(), cluster)
 }
 
-func (w *Writer) wrongStore(t *ownership.Table, bound store.Cluster) error {
+func (be *backend) wrongStore(t *ownership.Table, bound store.Cluster) error {
 	is := "is not the one that the cluster uses"
 
 	switch bound.ID {
@@ -200,11 +200,11 @@ func (w *Writer) wrongStore(t *ownership.Table, bound store.Cluster) error {
 	}
 
 	return fmt.Errorf("%w: %s %s, and the cluster has its state elsewhere; configure the cluster's database and schema, "+
-		"or restore it; to change databases, use segue backup and segue restore", errWrongStore, w.location(), is)
+		"or restore it; to change databases, use segue backup and segue restore", errWrongStore, be.location(), is)
 }
 
-func (w *Writer) location() string {
-	if named, ok := w.Store.(fmt.Stringer); ok {
+func (be *backend) location() string {
+	if named, ok := be.Store.(fmt.Stringer); ok {
 		return named.String()
 	}
 
@@ -213,16 +213,16 @@ func (w *Writer) location() string {
 
 // checkCurrent refuses a stale copy of the cluster's store, which lacks commits of running nodes. If it is the
 // real store after a rewind, those nodes write their state again and the refusal ends.
-func (w *Writer) checkCurrent(ctx context.Context, t *ownership.Table) error {
-	for _, m := range w.sharers(t) {
-		intact, err := w.intact(ctx, m.Inc, recordedPosition(t, m.Inc))
+func (be *backend) checkCurrent(ctx context.Context, t *ownership.Table) error {
+	for _, m := range be.sharers(t) {
+		intact, err := be.intact(ctx, m.Inc, recordedPosition(t, m.Inc))
 		if err != nil {
 			return err
 		}
 
 		if !intact {
 			return fmt.Errorf("%w: %s lacks recent writes of %s; check that it is the cluster's primary database and not a copy",
-				errWrongStore, w.location(), m.Name)
+				errWrongStore, be.location(), m.Name)
 		}
 	}
 
@@ -230,18 +230,18 @@ func (w *Writer) checkCurrent(ctx context.Context, t *ownership.Table) error {
 }
 
 // checkPresent refuses an embedded store that was lost or emptied while it held the only copy of a shard.
-func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
-	if stored, lost, err := w.registration(ctx); len(stored) > 0 || lost || err != nil {
+func (be *backend) checkPresent(ctx context.Context, t *ownership.Table) error {
+	if stored, lost, err := be.registration(ctx); len(stored) > 0 || lost || err != nil {
 		return err
 	}
 
 	for id, s := range t.All() {
-		l := w.Cluster.Lineage(id)
-		stored := s.Owner == w.Cluster.ID() && l.Storage == ownership.StorageLocal && recordedPosition(t, s.OwnerInc) > 0
+		l := be.Cluster.Lineage(id)
+		stored := s.Owner == be.Cluster.ID() && l.Storage == ownership.StorageLocal && recordedPosition(t, s.OwnerInc) > 0
 
 		if stored && !l.Unused && s.Mirror.Session == 0 && t.FormerMirrorOf(id).IsZero() {
 			return fmt.Errorf("%w: %s is empty, but this node stored shard %d in it; restore its files, "+
-				"or accept the loss with: segue force-leave %s", errLostStore, w.location(), id, w.Cluster.ID())
+				"or accept the loss with: segue force-leave %s", errLostStore, be.location(), id, be.Cluster.ID())
 		}
 	}
 
@@ -249,11 +249,11 @@ func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
 }
 
 // adopt writes the note that names this incarnation as the adopter. The store must already have its identity key.
-func (w *Writer) adopt(ctx context.Context, t *ownership.Table) error {
-	_, err := notes.StoreAdopter.Read(t).Update(ctx, w.Cluster, w.Cluster.Inc())
+func (be *backend) adopt(ctx context.Context, t *ownership.Table) error {
+	_, err := notes.StoreAdopter.Read(t).Update(ctx, be.Cluster, be.Cluster.Inc())
 
-	switch now := notes.StoreAdopter.Current(w.Cluster).Value; {
-	case now == w.Cluster.Inc():
+	switch now := notes.StoreAdopter.Current(be.Cluster).Value; {
+	case now == be.Cluster.Inc():
 		return nil
 	case err != nil && now == adopter(t):
 		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
@@ -263,8 +263,8 @@ func (w *Writer) adopt(ctx context.Context, t *ownership.Table) error {
 }
 
 // table returns a copy of the node's table.
-func (w *Writer) table() (t *ownership.Table) {
-	w.Cluster.Table(func(current *ownership.Table) { t = current.Clone() })
+func (be *backend) table() (t *ownership.Table) {
+	be.Cluster.Table(func(current *ownership.Table) { t = current.Clone() })
 
 	return t
 }

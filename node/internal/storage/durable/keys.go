@@ -32,7 +32,7 @@ import (
 //	b                              the build that last served the processes; see [Writer.Build]
 //	d                              present if a rebuild may have lost the keys below, until the next registration
 //	g                              the highest generation; see [FirstGeneration]
-//	i CLUSTER INCARNATION          written by each node that tries to make a shared store the cluster's; see [Writer.putIdentity]
+//	i CLUSTER INCARNATION          written by each node that tries to make a shared store the cluster's; see [backend.putIdentity]
 //	k                              the builds of recent releases; see [Writer.SetBuilds]
 //	l                              a heartbeat, in the shards above those of the positions; see [heartbeatKey]
 //	n NODE                         the incarnations of a node that have used the store
@@ -92,22 +92,22 @@ func deleteOtherIdentities(cluster [16]byte) []store.Op {
 }
 
 // signature identifies this incarnation of this cluster in a value.
-func (w *Writer) signature() []byte { return signatureOf(w.binding.ID, w.Cluster.Inc()) }
+func (be *backend) signature() []byte { return signatureOf(be.binding.ID, be.Cluster.Inc()) }
 
 func signatureOf(cluster [16]byte, inc segue.Incarnation) []byte {
 	return binary.BigEndian.AppendUint64(cluster[:], uint64(inc))
 }
 
-func (w *Writer) putAuditor() store.Op { return store.Put([]byte(auditorKey), w.signature()) }
+func (be *backend) putAuditor() store.Op { return store.Put([]byte(auditorKey), be.signature()) }
 
 func deleteCoverage() store.Op { return store.Delete([]byte(coverageKey)) }
 
 // putCoverage returns the operation for a [handoff.WriteCoverage]. For a quarantined process, it records only whether the
 // process has ended.
-func (w *Writer) putCoverage(write *handoff.Write) store.Op {
+func (be *backend) putCoverage(write *handoff.Write) store.Op {
 	switch {
 	case write.Process == segue.Address{}:
-		return store.Put([]byte(coverageKey), append(w.signature(), write.Coverage.Encode()...))
+		return store.Put([]byte(coverageKey), append(be.signature(), write.Coverage.Encode()...))
 	case write.Coverage.Keys.Count == 0:
 		return store.Put([]byte(endedPrefix+write.Process.String()), nil)
 	}
@@ -116,8 +116,8 @@ func (w *Writer) putCoverage(write *handoff.Write) store.Op {
 }
 
 // decodeAuditor returns the incarnation in a value of auditorKey, or 0 if it belongs to a former cluster.
-func (w *Writer) decodeAuditor(value []byte) segue.Incarnation {
-	number, own := bytes.CutPrefix(value, w.binding.ID[:])
+func (be *backend) decodeAuditor(value []byte) segue.Incarnation {
+	number, own := bytes.CutPrefix(value, be.binding.ID[:])
 	if !own || len(number) != 8 {
 		return 0
 	}

@@ -40,12 +40,12 @@ func putLastWrite(p coverage.Position) store.Op {
 }
 
 // lastWrite returns the position of a stored shard. It is unknown if the key is absent or damaged.
-func (w *Writer) lastWrite(ctx context.Context, shard segue.ShardID) (coverage.Position, error) {
-	if w.shared() {
+func (be *backend) lastWrite(ctx context.Context, shard segue.ShardID) (coverage.Position, error) {
+	if be.shared() {
 		return coverage.Position{}, nil
 	}
 
-	value, _, err := w.lookup(ctx, shard, lastWriteKey)
+	value, _, err := be.lookup(ctx, shard, lastWriteKey)
 	if len(value) != 16 {
 		return coverage.Position{}, err
 	}

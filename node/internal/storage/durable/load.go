@@ -299,19 +299,19 @@ func (w *Writer) readMarkers(ctx context.Context, shard segue.ShardID, l *handof
 
 // revive turns a chain into one record. The record is backdated, so that the time spent in the store counts
 // towards its timers.
-func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
+func (be *backend) revive(p *storedProcess) (handoff.Stored, error) {
 	s := handoff.Stored{Process: p.addr, Trim: p.keys > 1}
 
-	chain, chunks, err := p.replay(w.Host.LimitsOf(p.addr.Kind))
+	chain, chunks, err := p.replay(be.Host.LimitsOf(p.addr.Kind))
 	if (err != nil && !chain.Gap) || len(chain.Records) == 0 {
 		return s, err
 	}
 
-	now := w.Lifecycle.Clock()
+	now := be.Lifecycle.Clock()
 
-	s.Record, s.Outdated, err = w.Images.Assemble(chain, chunks)
+	s.Record, s.Outdated, err = be.Images.Assemble(chain, chunks)
 	s.Record.Ver, s.Gap = chain.Ver, chain.Gap
-	s.Record.At = now - int64(max(w.Lifecycle.Time().Earliest().Sub(chain.Made), 0))
+	s.Record.At = now - int64(max(be.Lifecycle.Time().Earliest().Sub(chain.Made), 0))
 	s.Table = chain.Table(now)
 
 	return s, err

@@ -15,15 +15,15 @@ import (
 
 // mirroredBefore returns the shards that an earlier incarnation of this node mirrored for their present owners. It
 // returns nil unless the store is embedded.
-func (w *Writer) mirroredBefore(t *ownership.Table) map[segue.ShardID]segue.Incarnation {
-	if w.shared() {
+func (be *backend) mirroredBefore(t *ownership.Table) map[segue.ShardID]segue.Incarnation {
+	if be.shared() {
 		return nil
 	}
 
 	shards := map[segue.ShardID]segue.Incarnation{}
 
 	for id, s := range t.All() {
-		if inc := w.Cluster.MirroredBy(id, s.OwnerInc); inc != 0 {
+		if inc := be.Cluster.MirroredBy(id, s.OwnerInc); inc != 0 {
 			shards[id] = inc
 		}
 	}
@@ -53,10 +53,10 @@ func (w *Writer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
 }
 
 // mirrors reports whether the store has a mirror's copy of every write that an incarnation of a shard's owner acknowledged.
-func (w *Writer) mirrors(shard segue.ShardID, owner segue.Incarnation) bool {
-	inc := w.former.mirrored[shard]
+func (be *backend) mirrors(shard segue.ShardID, owner segue.Incarnation) bool {
+	inc := be.former.mirrored[shard]
 
-	return inc != 0 && inc == w.Cluster.MirroredBy(shard, owner)
+	return inc != 0 && inc == be.Cluster.MirroredBy(shard, owner)
 }
 
 // assess finds the standing of each copy that an embedded store can offer.

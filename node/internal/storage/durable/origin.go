@@ -44,30 +44,30 @@ func (w *Writer) followPlacement(ctx context.Context) (err error) {
 
 // recordOrigin logs and records whether a new cluster starts empty. That is legitimate, but it is
 // also the result of a wrong connection string or a missing volume.
-func (w *Writer) recordOrigin(ctx context.Context, t *ownership.Table) error {
+func (be *backend) recordOrigin(ctx context.Context, t *ownership.Table) error {
 	if Origin(t) != nil {
 		return nil
 	}
 
 	for id := range t.All() {
-		if !w.Cluster.Lineage(id).Unused {
+		if !be.Cluster.Lineage(id).Unused {
 			return nil
 		}
 	}
 
-	held, err := w.holdsProcesses(ctx, uint32(len(t.Shards)))
+	held, err := be.holdsProcesses(ctx, uint32(len(t.Shards)))
 	if err != nil {
 		return err
 	}
 
-	if err := notes.StoreOrigin.Set(ctx, w.Cluster, admin.StoreOrigin{Empty: !held, Formed: time.Now()}); err != nil {
+	if err := notes.StoreOrigin.Set(ctx, be.Cluster, admin.StoreOrigin{Empty: !held, Formed: time.Now()}); err != nil {
 		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 
 	if held {
-		w.Log.InfoContext(ctx, "a new cluster resumes the processes in the store", "store", w.location())
+		be.Log.InfoContext(ctx, "a new cluster resumes the processes in the store", "store", be.location())
 	} else {
-		w.Log.WarnContext(ctx, "a new cluster starts on an empty store", "store", w.location())
+		be.Log.WarnContext(ctx, "a new cluster starts on an empty store", "store", be.location())
 	}
 
 	return nil

@@ -40,8 +40,8 @@ const (
 	embeddedPosition = "e"
 )
 
-func (w *Writer) positionType() string {
-	if w.shared() {
+func (be *backend) positionType() string {
+	if be.shared() {
 		return sharedPosition
 	}
 
@@ -53,8 +53,8 @@ func recordedPosition(t *ownership.Table, inc segue.Incarnation) position {
 	return position(notes.StorePosition.Of(inc).Read(t).Value.Commit)
 }
 
-func (w *Writer) positionShard(inc segue.Incarnation) segue.ShardID {
-	if !w.shared() {
+func (be *backend) positionShard(inc segue.Incarnation) segue.ShardID {
+	if !be.shared() {
 		return metaShard
 	}
 
@@ -66,40 +66,40 @@ func sharedPositionShard(inc segue.Incarnation) segue.ShardID {
 }
 
 // startKey returns the prefix of an incarnation's position keys. It is itself a key, which commits leave in place.
-func (w *Writer) startKey(inc segue.Incarnation) []byte {
-	return binary.BigEndian.AppendUint64(append([]byte{classPosition}, w.binding.ID[:]...), uint64(inc))
+func (be *backend) startKey(inc segue.Incarnation) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte{classPosition}, be.binding.ID[:]...), uint64(inc))
 }
 
-func (w *Writer) positionKey(p position) []byte {
-	if !w.shared() { // an embedded store cannot go back in time while it is open
+func (be *backend) positionKey(p position) []byte {
+	if !be.shared() { // an embedded store cannot go back in time while it is open
 		p = 0
 	}
 
-	return binary.BigEndian.AppendUint64(w.startKey(w.Cluster.Inc()), uint64(p))
+	return binary.BigEndian.AppendUint64(be.startKey(be.Cluster.Inc()), uint64(p))
 }
 
 // advance returns the changes that store a position. With restart, they replace all earlier ones.
-func (w *Writer) advance(p position, restart bool) store.Batch {
-	b := store.Batch{Shard: w.positionShard(w.Cluster.Inc())}
+func (be *backend) advance(p position, restart bool) store.Batch {
+	b := store.Batch{Shard: be.positionShard(be.Cluster.Inc())}
 
-	switch start := w.startKey(w.Cluster.Inc()); {
+	switch start := be.startKey(be.Cluster.Inc()); {
 	case restart:
 		b.Ops = append(b.Ops, store.DeletePrefix(start), store.Put(start, []byte(keepsCoverage)))
-	case w.shared():
-		b.Ops = append(b.Ops, store.Delete(w.positionKey(p-1)))
+	case be.shared():
+		b.Ops = append(b.Ops, store.Delete(be.positionKey(p-1)))
 	}
 
-	b.Ops = append(b.Ops, store.Put(w.positionKey(p), binary.BigEndian.AppendUint64(nil, uint64(p))))
+	b.Ops = append(b.Ops, store.Put(be.positionKey(p), binary.BigEndian.AppendUint64(nil, uint64(p))))
 
 	return b
 }
 
 // storedPosition returns the position up to which the store has all commits of an incarnation, and
 // whether it has any later ones.
-func (w *Writer) storedPosition(ctx context.Context, inc segue.Incarnation) (p position, gap bool, err error) {
-	start := w.startKey(inc)
+func (be *backend) storedPosition(ctx context.Context, inc segue.Incarnation) (p position, gap bool, err error) {
+	start := be.startKey(inc)
 
-	page, err := boundedReader{w.Store}.Scan(ctx, w.positionShard(inc), store.Query{Prefix: start, Limit: 3})
+	page, err := boundedReader{be.Store}.Scan(ctx, be.positionShard(inc), store.Query{Prefix: start, Limit: 3})
 	if _, damaged := errors.AsType[*store.DamagedError](err); err != nil && !damaged {
 		return 0, false, err
 	}
@@ -114,18 +114,18 @@ func (w *Writer) storedPosition(ctx context.Context, inc segue.Incarnation) (p p
 
 // intact reports whether the store has all commits of an incarnation that is known to have reached
 // a position.
-func (w *Writer) intact(ctx context.Context, inc segue.Incarnation, known position) (bool, error) {
-	p, gap, err := w.storedPosition(ctx, inc)
+func (be *backend) intact(ctx context.Context, inc segue.Incarnation, known position) (bool, error) {
+	p, gap, err := be.storedPosition(ctx, inc)
 
 	return p >= known && !gap, err
 }
 
 // expiredPositions returns the deletions of the positions that the cluster no longer records.
-func (w *Writer) expiredPositions(ctx context.Context, t *ownership.Table) (store.Batch, error) {
-	b := store.Batch{Shard: w.positionShard(w.Cluster.Inc())}
-	size := len(w.startKey(0))
+func (be *backend) expiredPositions(ctx context.Context, t *ownership.Table) (store.Batch, error) {
+	b := store.Batch{Shard: be.positionShard(be.Cluster.Inc())}
+	size := len(be.startKey(0))
 
-	for record, err := range store.All(ctx, w.Store, b.Shard, store.Query{Prefix: []byte{classPosition}, KeysOnly: true}) {
+	for record, err := range store.All(ctx, be.Store, b.Shard, store.Query{Prefix: []byte{classPosition}, KeysOnly: true}) {
 		if err != nil {
 			return b, err
 		}
@@ -135,7 +135,8 @@ func (w *Writer) expiredPositions(ctx context.Context, t *ownership.Table) (stor
 		}
 
 		inc := segue.Incarnation(binary.BigEndian.Uint64(record.Key[size-8:]))
-		if !bytes.HasPrefix(record.Key, w.startKey(inc)) || (inc < w.Cluster.Inc() && recordedPosition(t, inc) == 0 && !isMember(t, inc)) {
+		if !bytes.HasPrefix(record.Key, be.startKey(inc)) ||
+			(inc < be.Cluster.Inc() && recordedPosition(t, inc) == 0 && !isMember(t, inc)) {
 			b.Ops = append(b.Ops, store.Delete(record.Key))
 		}
 	}

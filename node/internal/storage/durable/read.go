@@ -71,20 +71,20 @@ func (p *storedProcess) replay(limits *handoff.Limits) (chain *handoff.Chain, ch
 }
 
 // read calls yield for each process of a shard, or only for one. It skips chunks that have no snapshot.
-func (w *Writer) read(ctx context.Context, home segue.ShardID, only segue.Address, yield func(*storedProcess) error) error {
+func (be *backend) read(ctx context.Context, home segue.ShardID, only segue.Address, yield func(*storedProcess) error) error {
 	query := store.Query{Prefix: []byte(processPrefix)}
 	if only != (segue.Address{}) {
 		query.Prefix = headKey(only)
 
-		w.beginRead()
-		defer w.endRead()
+		be.beginRead()
+		defer be.endRead()
 	}
 
-	return w.scan(ctx, home, query, yield)
+	return be.scan(ctx, home, query, yield)
 }
 
-// scan is like [Writer.read], for the processes that a query selects.
-func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query, yield func(*storedProcess) error) error {
+// scan is like [backend.read], for the processes that a query selects.
+func (be *backend) scan(ctx context.Context, home segue.ShardID, query store.Query, yield func(*storedProcess) error) error {
 	var p storedProcess
 
 	finish := func() error {
@@ -92,14 +92,14 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 			return nil
 		}
 
-		if err := w.checkHead(ctx, home, &p); err != nil {
+		if err := be.checkHead(ctx, home, &p); err != nil {
 			return err
 		}
 
 		return yield(&p)
 	}
 
-	for record, err := range store.All(ctx, boundedReader{w.Store}, home, query) {
+	for record, err := range store.All(ctx, boundedReader{be.Store}, home, query) {
 		if _, damaged := errors.AsType[*store.DamagedError](err); err != nil && !damaged {
 			return err
 		}
@@ -127,12 +127,12 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 }
 
 // checkHead marks a process without a snapshot as damaged, if its updates may have been appended to a chain that a rebuild has lost.
-func (w *Writer) checkHead(ctx context.Context, home segue.ShardID, p *storedProcess) error {
+func (be *backend) checkHead(ctx context.Context, home segue.ShardID, p *storedProcess) error {
 	if headless := !p.head && p.damage == nil; !headless {
 		return nil
 	}
 
-	holed, err := w.holed(ctx, home)
+	holed, err := be.holed(ctx, home)
 	if holed {
 		p.damage = &store.DamagedError{Shard: home, Key: headKey(p.addr)}
 	}
@@ -141,9 +141,9 @@ func (w *Writer) checkHead(ctx context.Context, home segue.ShardID, p *storedPro
 }
 
 // readOne returns the chain of one process.
-func (w *Writer) readOne(ctx context.Context, home segue.ShardID, addr segue.Address) (chain *handoff.Chain, chunks [][]byte, err error) {
-	err = w.read(ctx, home, addr, func(p *storedProcess) (err error) {
-		chain, chunks, err = p.replay(w.Host.LimitsOf(addr.Kind))
+func (be *backend) readOne(ctx context.Context, home segue.ShardID, addr segue.Address) (chain *handoff.Chain, chunks [][]byte, err error) {
+	err = be.read(ctx, home, addr, func(p *storedProcess) (err error) {
+		chain, chunks, err = p.replay(be.Host.LimitsOf(addr.Kind))
 
 		return err
 	})
@@ -175,10 +175,10 @@ func (r boundedReader) Scan(ctx context.Context, shard segue.ShardID, q store.Qu
 
 // marker reads the key that says whether the stored copy of a shard is complete. A damaged marker or a holed
 // shard counts as incomplete, which is reported as a loss unless it is repaired.
-func (w *Writer) marker(ctx context.Context, shard segue.ShardID) (m handoff.Marker, damaged bool, err error) {
-	value, err := boundedReader{w.Store}.Get(ctx, shard, []byte(markerKey))
+func (be *backend) marker(ctx context.Context, shard segue.ShardID) (m handoff.Marker, damaged bool, err error) {
+	value, err := boundedReader{be.Store}.Get(ctx, shard, []byte(markerKey))
 
-	if holed, err := w.holed(ctx, shard); holed || err != nil {
+	if holed, err := be.holed(ctx, shard); holed || err != nil {
 		return handoff.MarkerIncomplete, holed, err
 	}
 

@@ -11,24 +11,24 @@ type pendingReads struct {
 	progress atomic.Int64 // by the node's clock, when a read last ended, or began while none was pending
 }
 
-func (w *Writer) beginRead() {
-	if w.awaited.count.Load() == 0 {
-		w.awaited.progress.Store(w.Lifecycle.Clock())
+func (be *backend) beginRead() {
+	if be.awaited.count.Load() == 0 {
+		be.awaited.progress.Store(be.Lifecycle.Clock())
 	}
 
-	w.awaited.count.Add(1)
+	be.awaited.count.Add(1)
 }
 
-func (w *Writer) endRead() {
-	w.awaited.progress.Store(w.Lifecycle.Clock())
-	w.awaited.count.Add(-1)
+func (be *backend) endRead() {
+	be.awaited.progress.Store(be.Lifecycle.Clock())
+	be.awaited.count.Add(-1)
 }
 
 // ReadLag returns for how long reads of processes have been pending while none has ended.
-func (w *Writer) ReadLag() time.Duration {
-	if w.awaited.count.Load() == 0 {
+func (be *backend) ReadLag() time.Duration {
+	if be.awaited.count.Load() == 0 {
 		return 0
 	}
 
-	return time.Duration(w.Lifecycle.Clock() - w.awaited.progress.Load())
+	return time.Duration(be.Lifecycle.Clock() - be.awaited.progress.Load())
 }

@@ -36,13 +36,6 @@ func (r *rebuilds) leftHoles() bool {
 	return false
 }
 
-// file returns the store if it can be rebuilt, or nil.
-func (w *Writer) file() *diskstore.Store {
-	file, _ := w.Store.(*diskstore.Store)
-
-	return file
-}
-
 // readRebuilding calls read and, if that finds the store broken, once more after a rebuild.
 func (w *Writer) readRebuilding(ctx context.Context, read func() error) error {
 	before := w.rebuilds.done.Load()
@@ -169,12 +162,12 @@ func markHoles(d *diskstore.Damage) (marks []store.Batch) {
 }
 
 // holed reports whether a rebuild has left a shard without some of its records.
-func (w *Writer) holed(ctx context.Context, shard segue.ShardID) (bool, error) {
-	if w.shared() {
+func (be *backend) holed(ctx context.Context, shard segue.ShardID) (bool, error) {
+	if be.shared() {
 		return false, nil
 	}
 
-	_, found, err := w.lookup(ctx, shard, holedKey)
+	_, found, err := be.lookup(ctx, shard, holedKey)
 
 	return found, err
 }

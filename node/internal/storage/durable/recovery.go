@@ -26,7 +26,7 @@ const (
 	leftoverAfter = time.Minute // uptime after which a node deletes copies that other nodes have replaced
 )
 
-// former is what earlier incarnations of this node have stored. It is immutable once Writer.ready is closed.
+// former is what earlier incarnations of this node have stored. It is immutable once backend.ready is closed.
 type former struct {
 	incarnations []segue.Incarnation                 // earlier incarnations that used this store and may still own shards
 	shards       map[segue.ShardID]segue.Incarnation // shards that this node can resume, with their owners
@@ -49,15 +49,15 @@ func (w *Writer) Open(ctx context.Context) error {
 	return nil
 }
 
-func (w *Writer) checkOwner(ctx context.Context) error {
-	page, err := w.Store.Scan(ctx, metaShard, store.Query{Prefix: []byte{classNode}, Limit: 1, KeysOnly: true})
+func (be *backend) checkOwner(ctx context.Context) error {
+	page, err := be.Store.Scan(ctx, metaShard, store.Query{Prefix: []byte{classNode}, Limit: 1, KeysOnly: true})
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
 
-	if len(page.Records) > 0 && !slices.Equal(page.Records[0].Key, nodeKey(w.Cluster.ID())) {
+	if len(page.Records) > 0 && !slices.Equal(page.Records[0].Key, nodeKey(be.Cluster.ID())) {
 		return fmt.Errorf("the store %v belongs to another node; restore that node's raft.db, or move the store away: %w",
-			w.Store, store.ErrMismatch)
+			be.Store, store.ErrMismatch)
 	}
 
 	return nil
@@ -92,9 +92,9 @@ func (w *Writer) start(ctx context.Context) bool {
 	return ok
 }
 
-func (w *Writer) verified() bool {
+func (be *backend) verified() bool {
 	select {
-	case <-w.ready:
+	case <-be.ready:
 		return true
 	default:
 		return false
@@ -228,13 +228,13 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, er
 }
 
 // registration returns the incarnations of this node that have used the store, and whether damage has destroyed that list.
-func (w *Writer) registration(ctx context.Context) (stored []byte, lost bool, err error) {
-	stored, found, err := w.lookup(ctx, metaShard, string(nodeKey(w.Cluster.ID())))
+func (be *backend) registration(ctx context.Context) (stored []byte, lost bool, err error) {
+	stored, found, err := be.lookup(ctx, metaShard, string(nodeKey(be.Cluster.ID())))
 	if found || err != nil {
-		return stored, found && len(stored) == 0 && !w.shared(), err
+		return stored, found && len(stored) == 0 && !be.shared(), err
 	}
 
-	lost, err = w.holed(ctx, metaShard)
+	lost, err = be.holed(ctx, metaShard)
 
 	return nil, lost, err
 }
@@ -303,12 +303,12 @@ func (w *Writer) holds(ctx context.Context, t *ownership.Table, id segue.ShardID
 }
 
 // current reports whether the store has the newest state of the shard or process that is to be loaded.
-func (w *Writer) current(load *handoff.Write) bool {
-	if load.Process == (segue.Address{}) && w.mirrors(load.Shard, load.From.Inc) {
+func (be *backend) current(load *handoff.Write) bool {
+	if load.Process == (segue.Address{}) && be.mirrors(load.Shard, load.From.Inc) {
 		return true
 	}
 
-	return w.shared() || (load.From.Inc != 0 && load.From == handoff.Peer{Node: w.Cluster.ID(), Inc: w.former.shards[load.Shard]})
+	return be.shared() || (load.From.Inc != 0 && load.From == handoff.Peer{Node: be.Cluster.ID(), Inc: be.former.shards[load.Shard]})
 }
 
 // discardCopy appends the deletion of a stale copy of a shard or process, so that the load does not read it.

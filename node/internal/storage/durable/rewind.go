@@ -57,12 +57,12 @@ func (w *Writer) probe(ctx context.Context) {
 
 // checkBinding returns an error if a newer cluster has taken over the store, or if the store is empty. The latter
 // does not stop the node, since its memory may have the only copy.
-func (w *Writer) checkBinding(ctx context.Context) error {
-	switch bound, err := w.Store.Cluster(ctx); {
-	case err != nil, bound.ID == w.binding.ID:
+func (be *backend) checkBinding(ctx context.Context) error {
+	switch bound, err := be.Store.Cluster(ctx); {
+	case err != nil, bound.ID == be.binding.ID:
 		return err
 	case bound == store.Cluster{}:
-		return w.wrongStore(w.table(), bound)
+		return be.wrongStore(be.table(), bound)
 	}
 
 	return store.ErrSuperseded

@@ -47,15 +47,15 @@ const OpTwin = peer.Op[TwinRequest, TwinResponse](peer.MethodTwin)
 var errTwinAway = errors.New("a stored record is damaged, and the node with the other copy has not answered")
 
 // askTwin returns the whole answer of a node. One without a store does not serve the request, and finds nothing.
-func (w *Writer) askTwin(ctx context.Context, node segue.NodeID, q *TwinRequest) (*TwinResponse, error) {
+func (be *backend) askTwin(ctx context.Context, node segue.NodeID, q *TwinRequest) (*TwinResponse, error) {
 	asking, cancel := context.WithTimeout(ctx, twinTimeout)
 	defer cancel()
 
-	q.Inc = w.Cluster.Inc()
+	q.Inc = be.Cluster.Inc()
 
-	a, err := OpTwin.Ask(asking, w.Requests, node, q)
+	a, err := OpTwin.Ask(asking, be.Requests, node, q)
 	if err == nil {
-		a.Value, err = peer.Fetch(ctx, w.Requests, a.Value, a.Offer)
+		a.Value, err = peer.Fetch(ctx, be.Requests, a.Value, a.Offer)
 	}
 
 	switch {
@@ -140,17 +140,17 @@ func (w *Writer) liveCopy(ctx context.Context, q *TwinRequest, addr segue.Addres
 }
 
 // snapshotOf returns the stored entry for a process in memory. The shard is locked.
-func (w *Writer) snapshotOf(shard segue.ShardID, addr segue.Address, h *handoff.Held, reader handoff.Peer) ([]byte, error) {
-	state, err := w.Host.MirroredRecord(shard, addr, h.Ver, h.Record, reader)
+func (be *backend) snapshotOf(shard segue.ShardID, addr segue.Address, h *handoff.Held, reader handoff.Peer) ([]byte, error) {
+	state, err := be.Host.MirroredRecord(shard, addr, h.Ver, h.Record, reader)
 	if err != nil {
 		return nil, err
 	}
 
-	now, made := w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
+	now, made := be.Lifecycle.Clock(), be.Lifecycle.Time().Latest()
 
 	table := h.Table
-	if reader.Node != w.Cluster.ID() {
-		table = w.Images.AdaptStoredReplies(reader, addr, table)
+	if reader.Node != be.Cluster.ID() {
+		table = be.Images.AdaptStoredReplies(reader, addr, table)
 	}
 
 	if h.Record.Bytes != nil && h.Record.At != 0 { // its timers count from its arrival

@@ -14,8 +14,8 @@ import (
 const unconsentedKey = "u"
 
 // appendUnconsented appends the operation that copies the note to the store, if the cluster has that note.
-func (w *Writer) appendUnconsented(ops []store.Op) []store.Op {
-	note := notes.Unconsented.Current(w.Cluster)
+func (be *backend) appendUnconsented(ops []store.Op) []store.Op {
+	note := notes.Unconsented.Current(be.Cluster)
 	if !note.Found {
 		return ops
 	}
@@ -26,13 +26,13 @@ func (w *Writer) appendUnconsented(ops []store.Op) []store.Op {
 }
 
 // inheritUnconsented gives a new cluster the note of the former one. It must precede the first load.
-func (w *Writer) inheritUnconsented(ctx context.Context) error {
-	note := notes.Unconsented.Current(w.Cluster)
-	if note.Found || !w.shared() {
+func (be *backend) inheritUnconsented(ctx context.Context) error {
+	note := notes.Unconsented.Current(be.Cluster)
+	if note.Found || !be.shared() {
 		return nil
 	}
 
-	value, found, err := w.lookup(ctx, metaShard, unconsentedKey)
+	value, found, err := be.lookup(ctx, metaShard, unconsentedKey)
 	if !found {
 		return err
 	}
@@ -41,14 +41,14 @@ func (w *Writer) inheritUnconsented(ctx context.Context) error {
 
 	if json.Unmarshal(value, &kinds) != nil {
 		return fmt.Errorf("the record of the major versions that wait for consent is damaged in %s; check that this release is the one "+
-			"that should serve, and delete the record; see docs/reference/stores.md#a-new-cluster-on-a-used-database", w.location())
+			"that should serve, and delete the record; see docs/reference/stores.md#a-new-cluster-on-a-used-database", be.location())
 	}
 
 	if len(kinds) == 0 {
 		return nil
 	}
 
-	if _, err := note.Update(ctx, w.Cluster, kinds); err != nil {
+	if _, err := note.Update(ctx, be.Cluster, kinds); err != nil {
 		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 

@@ -107,10 +107,10 @@ func (w *Writer) checkVacant(ctx context.Context) error {
 // formerCluster returns the latest incarnation of each node that has registered in the store, in any cluster, and the IDs of
 // one cluster's cookies. Until that cluster has recorded them, those of its predecessor count, because it has passed that check.
 // A damaged record is no evidence, and must not keep the state from being served.
-func (w *Writer) formerCluster(ctx context.Context, id [16]byte) (incarnations []segue.Incarnation, cookies []string, _ error) {
+func (be *backend) formerCluster(ctx context.Context, id [16]byte) (incarnations []segue.Incarnation, cookies []string, _ error) {
 	recorded := map[[16]byte][]string{} // by cluster; Segue 0.6.0 and earlier record no cookie
 
-	for record, err := range store.All(ctx, w.Store, metaShard, store.Query{}) {
+	for record, err := range store.All(ctx, be.Store, metaShard, store.Query{}) {
 		cluster, isIdentity := clusterOfIdentity(record.Key)
 
 		switch _, damaged := errors.AsType[*store.DamagedError](err); {
@@ -139,8 +139,8 @@ func (w *Writer) formerCluster(ctx context.Context, id [16]byte) (incarnations [
 }
 
 // signsOf reads the last writes of a cluster's incarnations. It omits those that have stopped or belong to another cluster.
-func (w *Writer) signsOf(ctx context.Context, id [16]byte, incarnations []segue.Incarnation) (signs, error) {
-	read := func(ctx context.Context, i int) (string, error) { return w.signOf(ctx, id, incarnations[i]) }
+func (be *backend) signsOf(ctx context.Context, id [16]byte, incarnations []segue.Incarnation) (signs, error) {
+	read := func(ctx context.Context, i int) (string, error) { return be.signOf(ctx, id, incarnations[i]) }
 	all, i := signs{}, 0
 
 	for sign, err := range bulk.Ahead(ctx, len(incarnations), concurrentReads, read) {
@@ -159,11 +159,11 @@ func (w *Writer) signsOf(ctx context.Context, id [16]byte, incarnations []segue.
 }
 
 // signOf returns an incarnation's heartbeat and its [position]. A former cluster of Segue 0.6.0 or earlier stores only the latter.
-func (w *Writer) signOf(ctx context.Context, id [16]byte, inc segue.Incarnation) (string, error) {
+func (be *backend) signOf(ctx context.Context, id [16]byte, inc segue.Incarnation) (string, error) {
 	signature := signatureOf(id, inc)
 	positions := store.Query{Prefix: append([]byte{classPosition}, signature...), KeysOnly: true}
 
-	page, err := w.Store.Scan(ctx, sharedPositionShard(inc), positions)
+	page, err := be.Store.Scan(ctx, sharedPositionShard(inc), positions)
 	if _, damaged := errors.AsType[*store.DamagedError](err); err != nil && !damaged {
 		return "", err
 	}
@@ -172,7 +172,7 @@ func (w *Writer) signOf(ctx context.Context, id [16]byte, inc segue.Incarnation)
 		return "", nil
 	}
 
-	heartbeat, _, err := w.lookup(ctx, heartbeatShard(inc), heartbeatKey)
+	heartbeat, _, err := be.lookup(ctx, heartbeatShard(inc), heartbeatKey)
 	if err != nil || bytes.Equal(heartbeat, signature) {
 		return "", err
 	}

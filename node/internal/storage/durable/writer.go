@@ -3,7 +3,6 @@ package durable
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"runtime"
 	"sync"
@@ -11,19 +10,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
-	"github.com/segue-cluster/segue/internal/shard/view"
-	"github.com/segue-cluster/segue/node/internal/core/bulk"
-	"github.com/segue-cluster/segue/node/internal/core/image"
-	"github.com/segue-cluster/segue/node/internal/core/kind"
-	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
-	"github.com/segue-cluster/segue/node/internal/core/memlimit"
-	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/core/wake"
-	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/storage/retain"
 	"github.com/segue-cluster/segue/store"
 )
@@ -36,58 +25,23 @@ const (
 	closeTimeout  = 5 * time.Second // for the last commit
 )
 
-// Config holds the dependencies of a [Writer].
-type Config struct {
-	Store      store.Store
-	Reserve    *Reserve
-	Policy     *Policy
-	Peers      *Peers
-	Cluster    *cluster.Cluster
-	Host       *host.Host
-	Kinds      map[string]*kind.Kind // by name, without aliases
-	Images     *image.Codec
-	Lifecycle  *lifecycle.State
-	Retainer   *retain.Service
-	Token      func(view.Token) segue.Token
-	Committed  func(took time.Duration, bytes int) // observes each commit
-	Repaired   func(source string)                 // counts a repair of damage
-	Requests   *peer.Client
-	Offers     *bulk.Offers
-	Fatal      func(error)
-	Log        *slog.Logger
-	DataDir    string // may be empty
-	FenceEarly bool   // the node may allow the leader to fence it as soon as its lease expires
-
-	// FetchPassive is [Fetcher.Fetch], or nil if every process stays in memory.
-	FetchPassive func(handoff.Fetch)
-	Loads        *memlimit.LoadPacer // paces the loading of shards; set only if FetchPassive is
-}
-
 // A Writer is the [handoff.Journal] of a node. Call [Writer.Open] first.
 type Writer struct {
-	Config
+	*backend
 
 	wake  chan struct{}
-	ready chan struct{} // closed when the store is verified as the cluster's and the field former is set
 	tasks sync.WaitGroup
-	reads chan struct{} // limits the concurrent loads
 
 	mu        sync.Mutex // guards the fields below
 	queue     queue
 	urgent    bool
 	compacted []job
 
-	oldest  atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
-	awaited pendingReads
-	latest  atomic.Pointer[timedCommit]
-	health  health
-	former  former
+	oldest atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
+	latest atomic.Pointer[timedCommit]
 
 	rebuilds rebuilds
 	scrub    scrubQueue
-
-	binding   store.Cluster     // set before ready is closed
-	adoptedAs segue.Incarnation // likewise; the incarnation in the identity key of a shared store
 
 	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
@@ -114,10 +68,8 @@ type Writer struct {
 
 // NewWriter returns a writer with an empty queue.
 func NewWriter(cfg Config) *Writer {
-	w := &Writer{Config: cfg}
+	w := &Writer{backend: newBackend(cfg)}
 	w.wake = make(chan struct{}, 1)
-	w.ready = make(chan struct{})
-	w.reads = make(chan struct{}, concurrentReads)
 	w.homeTokens = map[segue.ShardID]segue.Token{}
 	w.chains = map[segue.Address]*growth{}
 	w.leftovers = map[segue.ShardID]bool{}
@@ -128,7 +80,6 @@ func NewWriter(cfg Config) *Writer {
 	w.scrub.suspects, w.scrub.running = map[segue.ShardID]bool{}, map[segue.ShardID]bool{}
 	w.scrub.swaps = map[segue.ShardID]segue.SessionID{}
 	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
-	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
 
 	return w
 }
@@ -165,8 +116,6 @@ type job struct {
 // hasShard reports whether the job writes to a shard of processes.
 func (j *job) hasShard() bool { return j.flushed == nil && !j.enrols }
 
-func (w *Writer) shared() bool { return w.Policy.Storage == ownership.StorageShared }
-
 // Submit implements [handoff.Journal].
 func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	now := w.Lifecycle.Clock()
@@ -193,14 +142,6 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	if notify {
 		wake.Signal(w.wake)
 	}
-}
-
-func (w *Writer) tokenOf(write *handoff.Write) segue.Token {
-	if !w.shared() {
-		return segue.Token{}
-	}
-
-	return w.Token(view.Token{Epoch: write.Epoch})
 }
 
 // enqueue queues one of the writer's own tasks.
