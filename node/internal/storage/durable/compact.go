@@ -6,7 +6,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/core/wake"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -90,10 +89,7 @@ func (w *Writer) compact(ctx context.Context, result *job) {
 		w.Log.DebugContext(ctx, "failed to compact a stored process", "process", result.Process.String(), "err", err)
 	}
 
-	w.mu.Lock()
-	w.compacted = append(w.compacted, *result)
-	w.mu.Unlock()
-	wake.Signal(w.wake)
+	w.addCompacted(result)
 }
 
 // replacePrefix replaces a chain up to the version of a compacted snapshot.

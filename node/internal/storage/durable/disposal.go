@@ -205,8 +205,5 @@ func (w *Writer) sweepLeftovers(ctx context.Context) {
 
 	// A queued write may begin a new copy, so the deletions go first. A committed write has already removed its
 	// shard from leftovers.
-	w.mu.Lock()
-	w.queue.prepend(jobs)
-	w.urgent = w.urgent || len(jobs) > 0
-	w.mu.Unlock()
+	w.prepend(jobs)
 }

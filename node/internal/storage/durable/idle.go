@@ -54,11 +54,6 @@ func (w *Writer) SaveIdleTimes(ctx context.Context) error {
 	return w.Flush(ctx)
 }
 
-func (w *Writer) enqueueOps(shard segue.ShardID, epoch segue.Epoch, ops ...store.Op) {
-	write := handoff.Write{Shard: shard, Home: shard, Epoch: epoch}
-	w.enqueue(&job{Write: write, token: w.tokenOf(&write), ops: ops})
-}
-
 // idleTimes returns nothing unless this node owns the shard.
 func (w *Writer) idleTimes(shard segue.ShardID) (times map[segue.Address]time.Duration, epoch segue.Epoch) {
 	d := w.Lifecycle.Driver()

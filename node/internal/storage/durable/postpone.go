@@ -17,8 +17,8 @@ import (
 const deleteAfter, deleteWithin = 3 * time.Second, 30 * time.Second
 
 // mayPostpone reports whether a submission only deletes a copy that this node has given up.
-func (w *Writer) mayPostpone(writes []handoff.Write) bool {
-	return len(writes) == 1 && writes[0].Op == handoff.WriteClear && writes[0].Proof.Valid() && !w.shared()
+func (pw *pendingWrites) mayPostpone(writes []handoff.Write) bool {
+	return len(writes) == 1 && writes[0].Op == handoff.WriteClear && writes[0].Proof.Valid() && !pw.shared()
 }
 
 // postpone queues a job that the jobs of other home shards may overtake. A flush does not overtake it, and is postponed too.
@@ -86,33 +86,33 @@ func (q *queue) flushes() bool {
 }
 
 // gatherDeletions lets one commit make all deletions that are due, if they leave the embedded store nearly empty.
-func (w *Writer) gatherDeletions(ctx context.Context, stopping bool) {
+func (pw *pendingWrites) gatherDeletions(ctx context.Context, stopping bool) {
 	var (
 		shards  []segue.ShardID
 		removes uint32
 	)
 
-	w.mu.Lock()
-	if w.queue.ungathered && (stopping || w.queue.postponedFor(w.Lifecycle.Clock()) == 0) {
-		w.queue.ungathered = false
+	pw.mu.Lock()
+	if pw.queue.ungathered && (stopping || pw.queue.postponedFor(pw.Lifecycle.Clock()) == 0) {
+		pw.queue.ungathered = false
 
-		for i := range w.queue.postponed {
-			if j := &w.queue.postponed[i]; j.hasShard() {
+		for i := range pw.queue.postponed {
+			if j := &pw.queue.postponed[i]; j.hasShard() {
 				shards, removes = append(shards, j.Home), removes+j.Removes
 			}
 		}
 	}
-	w.mu.Unlock()
+	pw.mu.Unlock()
 
-	if removes == 0 || w.file() == nil || !w.file().HoldsLittleBesides(ctx, shards) {
+	if removes == 0 || pw.file() == nil || !pw.file().HoldsLittleBesides(ctx, shards) {
 		return
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
 
-	w.urgent = true
-	w.queue.resume(w.Lifecycle.Clock(), func(j *job) bool {
+	pw.urgent = true
+	pw.queue.resume(pw.Lifecycle.Clock(), func(j *job) bool {
 		j.empties = j.hasShard() && slices.Contains(shards, j.Home)
 		if j.empties {
 			j.Removes = 0 // so that they form one group

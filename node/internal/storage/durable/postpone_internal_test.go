@@ -107,7 +107,7 @@ func TestNoWriteOvertakesADeletionOnceSpaceIsLow(t *testing.T) {
 
 	w.Submit([]handoff.Write{{Op: handoff.WriteUpdate, Shard: 3, Home: 3, Seq: 3}}, true)
 
-	group, _ := w.take(nil, false)
+	group, _ := w.take(nil, nil, false)
 	if diff := cmp.Diff([]uint64{0, 1, 2, 3}, seqsOf(group)); diff != "" {
 		t.Errorf("group (-want +got):\n%s", diff)
 	}

@@ -17,7 +17,7 @@ type queue struct {
 	coverages map[segue.ShardID]int // index of a shard's coverage
 	postponed []job                 // see [queue.postpone]
 
-	ungathered bool // a deletion was postponed since the last attempt of [Writer.gatherDeletions]
+	ungathered bool // a deletion was postponed since the last attempt of [pendingWrites.gatherDeletions]
 }
 
 // removalBytes is about how much memory a transaction needs to delete a process.

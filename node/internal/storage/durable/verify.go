@@ -98,13 +98,6 @@ func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
 	return w.flushBounded(ctx)
 }
 
-func (w *Writer) flushBounded(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-
-	return w.Flush(ctx)
-}
-
 // heldVersions returns the versions of the durable processes of an owned or mirrored shard, and whether to scan the stored
 // shard. If most processes are passive, it returns only those in memory.
 func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
