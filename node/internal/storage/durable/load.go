@@ -61,10 +61,10 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 }
 
 // reportUnreadable makes a failed read a fault of the store, and returns that fault.
-func (w *Writer) reportUnreadable(ctx context.Context, shard, home segue.ShardID, err error) error {
+func (sc *scrubber) reportUnreadable(ctx context.Context, shard, home segue.ShardID, err error) error {
 	err = fmt.Errorf("%w: failed to read shard %d: %w", segue.ErrStorage, home, err)
-	if w.health.setUnreadable(shard, err) {
-		w.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", home, "err", err)
+	if sc.health.setUnreadable(shard, err) {
+		sc.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", home, "err", err)
 	}
 
 	return err

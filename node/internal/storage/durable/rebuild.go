@@ -14,7 +14,7 @@ import (
 )
 
 // A damaged page makes the embedded store fail reads and writes beyond one record. The node then rebuilds the file from
-// its readable records. Each shard that lost some is marked as holed, until a [Scrubber] or a load has filled the holes.
+// its readable records. Each shard that lost some is marked as holed, until a [scrubber] or a load has filled the holes.
 // See docs/internals/durability.md#damage.
 
 const rebuildRetry = 30 * time.Second // after a failed rebuild
@@ -37,17 +37,17 @@ func (r *rebuilds) leftHoles() bool {
 }
 
 // readRebuilding calls read and, if that finds the store broken, once more after a rebuild.
-func (w *Writer) readRebuilding(ctx context.Context, read func() error) error {
-	before := w.rebuilds.done.Load()
+func (sc *scrubber) readRebuilding(ctx context.Context, read func() error) error {
+	before := sc.rebuilds.done.Load()
 
 	err := read()
-	if !broken(err) || w.file() == nil {
+	if !broken(err) || sc.file() == nil {
 		return err
 	}
 
-	w.rebuilds.wanted.Store(before + 1)
+	sc.rebuilds.wanted.Store(before + 1)
 
-	if w.flushBounded(ctx) != nil || w.rebuilds.done.Load() == before {
+	if sc.pending.flushBounded(ctx) != nil || sc.rebuilds.done.Load() == before {
 		return err
 	}
 

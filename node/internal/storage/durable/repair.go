@@ -33,14 +33,14 @@ var errChanged = fmt.Errorf("a damaged process changed during its repair: %w", s
 
 // putRepair queues a snapshot that replaces the chain of a process up to version ver. The caller holds the shard's lock, which
 // orders the write among those of the replica.
-func (w *Writer) putRepair(r *handoff.Replica, shard segue.ShardID, addr segue.Address, ver uint64, entry []byte) {
+func (sc *scrubber) putRepair(r *handoff.Replica, shard segue.ShardID, addr segue.Address, ver uint64, entry []byte) {
 	write := handoff.Write{Op: handoff.WriteDelete, Shard: shard, Home: shard, Process: addr, Epoch: r.View().Epoch}
-	w.enqueue(&job{Write: write, token: w.tokenOf(&write), ops: replaceUpTo(headKey(addr), ver, entry)})
+	sc.pending.enqueue(&job{Write: write, token: sc.tokenOf(&write), ops: replaceUpTo(headKey(addr), ver, entry)})
 }
 
-func (w *Writer) repaired(ctx context.Context, shard segue.ShardID, addr segue.Address, source string) {
-	w.Log.WarnContext(ctx, "repaired a damaged stored process; check the disk", "shard", shard, "process", addr.String(), "source", source)
-	w.Repaired(source)
+func (sc *scrubber) repaired(ctx context.Context, shard segue.ShardID, addr segue.Address, source string) {
+	sc.Log.WarnContext(ctx, "repaired a damaged stored process; check the disk", "shard", shard, "process", addr.String(), "source", source)
+	sc.Repaired(source)
 }
 
 // statelessEntry returns the entry of a process whose state is not stored.
@@ -48,23 +48,23 @@ func statelessEntry() []byte { return handoff.EncodeSnapshot(nil, 0, nil, 0) }
 
 // mend queues the repair of a process in an embedded store. It reports false if none is needed, because the replica
 // does not have the process.
-func (w *Writer) mend(ctx context.Context, shard segue.ShardID, addr segue.Address) (needed bool, err error) {
+func (sc *scrubber) mend(ctx context.Context, shard segue.ShardID, addr segue.Address) (needed bool, err error) {
 	var held handoff.Held
 
-	d := w.Lifecycle.Driver()
+	d := sc.Lifecycle.Driver()
 	d.Holding(shard, addr, func(_ *handoff.Replica, h *handoff.Held) { held = *h })
 
 	if !held.Known {
 		return false, nil
 	}
 
-	if !held.Passive && (d.Mend(shard, addr) || w.repairFromMemory(shard, addr)) {
-		w.repaired(ctx, shard, addr, FromMemory)
+	if !held.Passive && (d.Mend(shard, addr) || sc.repairFromMemory(shard, addr)) {
+		sc.repaired(ctx, shard, addr, FromMemory)
 
 		return true, nil
 	}
 
-	found, err := w.repairFromTwin(ctx, shard, addr)
+	found, err := sc.repairFromTwin(ctx, shard, addr)
 	if !found && err == nil && held.Passive {
 		d.Mend(shard, addr) // an owner reports the loss
 	}
@@ -73,8 +73,8 @@ func (w *Writer) mend(ctx context.Context, shard segue.ShardID, addr segue.Addre
 }
 
 // repairFromMemory stores a process that no turn can store, because this node does not run it or a session is open.
-func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queued bool) {
-	d := w.Lifecycle.Driver()
+func (sc *scrubber) repairFromMemory(shard segue.ShardID, addr segue.Address) (queued bool) {
+	d := sc.Lifecycle.Driver()
 
 	d.Holding(shard, addr, func(r *handoff.Replica, h *handoff.Held) {
 		var entry []byte
@@ -83,12 +83,12 @@ func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queu
 		case h.Stateless:
 			entry = statelessEntry()
 		case h.Encodable && r.Role() != handoff.Owner:
-			entry, _ = w.snapshotOf(shard, addr, h, d.Self()) // after a failure, the twin may have it
+			entry, _ = sc.snapshotOf(shard, addr, h, d.Self()) // after a failure, the twin may have it
 		}
 
 		queued = entry != nil
 		if queued {
-			w.putRepair(r, shard, addr, h.Ver, entry)
+			sc.putRepair(r, shard, addr, h.Ver, entry)
 		}
 	})
 
@@ -96,24 +96,24 @@ func (w *Writer) repairFromMemory(shard segue.ShardID, addr segue.Address) (queu
 }
 
 // repairFromTwin queues the repair of a process from the shard's mirror or owner. It reports false if no copy is left.
-func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr segue.Address) (found bool, err error) {
+func (sc *scrubber) repairFromTwin(ctx context.Context, shard segue.ShardID, addr segue.Address) (found bool, err error) {
 	var before handoff.Held
 
-	d := w.Lifecycle.Driver()
+	d := sc.Lifecycle.Driver()
 	d.Holding(shard, addr, func(r *handoff.Replica, h *handoff.Held) {
-		if r.View().Owner == d.Self() || !w.shared() { // only the owner writes to a shared store
+		if r.View().Owner == d.Self() || !sc.shared() { // only the owner writes to a shared store
 			before = *h
 		}
 	})
 
 	twin, live := before.Twin, false
-	w.Cluster.Table(func(t *ownership.Table) { live = t.Live(twin.Node, twin.Inc) })
+	sc.Cluster.Table(func(t *ownership.Table) { live = t.Live(twin.Node, twin.Inc) })
 
 	if !live {
 		return false, nil
 	}
 
-	a, err := w.askTwin(ctx, twin.Node, &TwinRequest{Shard: shard, Process: addr.String(), Ver: before.Ver})
+	a, err := sc.askTwin(ctx, twin.Node, &TwinRequest{Shard: shard, Process: addr.String(), Ver: before.Ver})
 	if err != nil {
 		return false, err
 	}
@@ -123,7 +123,7 @@ func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr s
 	}
 
 	var chain handoff.Chain
-	if err := chain.Add(a.Value, w.Host.LimitsOf(addr.Kind)); err != nil {
+	if err := chain.Add(a.Value, sc.Host.LimitsOf(addr.Kind)); err != nil {
 		return false, fmt.Errorf("failed to decode the other copy of %s: %w", addr, err)
 	}
 
@@ -135,7 +135,7 @@ func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr s
 
 			found = h.Known && (h.Ver == chain.Ver || appended)
 			if found {
-				w.putRepair(r, shard, addr, chain.Ver, a.Value)
+				sc.putRepair(r, shard, addr, chain.Ver, a.Value)
 			}
 		})
 	}
@@ -144,7 +144,7 @@ func (w *Writer) repairFromTwin(ctx context.Context, shard segue.ShardID, addr s
 		return false, errChanged
 	}
 
-	w.repaired(ctx, shard, addr, FromPeer)
+	sc.repaired(ctx, shard, addr, FromPeer)
 
 	return true, nil
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -34,9 +35,14 @@ const (
 
 var errUnrepaired = fmt.Errorf("%w, and no intact copy was found", store.ErrDamaged)
 
-// scrubQueue holds the shards that are checked ahead of the paced scrub.
-type scrubQueue struct {
-	wake chan struct{}
+// A scrubber finds and repairs damage. It checks suspects and swaps ahead of its paced passes.
+type scrubber struct {
+	*backend
+
+	pending    *pendingWrites
+	rebuilds   rebuilds
+	unverified atomic.Bool // [Writer.VerifyHeld] could not compare the store with memory
+	wake       chan struct{}
 
 	mu       sync.Mutex // guards the fields below
 	suspects map[segue.ShardID]bool
@@ -44,41 +50,48 @@ type scrubQueue struct {
 	swaps    map[segue.ShardID]segue.SessionID
 }
 
-// finish notes that a shard is intact.
-func (q *scrubQueue) finish(shard segue.ShardID) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
+func newScrubber(pending *pendingWrites) *scrubber {
+	return &scrubber{
+		backend: pending.backend, pending: pending, wake: make(chan struct{}, 1),
+		suspects: map[segue.ShardID]bool{}, running: map[segue.ShardID]bool{}, swaps: map[segue.ShardID]segue.SessionID{},
+	}
+}
 
-	delete(q.running, shard)
-	wake.Signal(q.wake) // it may be suspected again
+// markIntact notes that a shard is intact.
+func (sc *scrubber) markIntact(shard segue.ShardID) {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+
+	delete(sc.running, shard)
+	wake.Signal(sc.wake) // it may be suspected again
 }
 
 // suspect has a shard of an embedded store checked soon, and again until it is intact.
-func (w *Writer) suspect(shard segue.ShardID) {
-	if w.shared() || uint32(shard) >= w.Cluster.Shards() {
+func (sc *scrubber) suspect(shard segue.ShardID) {
+	if sc.shared() || uint32(shard) >= sc.Cluster.Shards() {
 		return
 	}
 
-	w.scrub.mu.Lock()
-	defer w.scrub.mu.Unlock()
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
 
-	w.scrub.suspects[shard] = true
-	wake.Signal(w.scrub.wake)
+	sc.suspects[shard] = true
+	wake.Signal(sc.wake)
 }
 
 // verifyCopy implements [handoff.Storage].Verify.
-func (w *Writer) verifyCopy(shard segue.ShardID, id segue.SessionID) {
-	w.scrub.mu.Lock()
-	defer w.scrub.mu.Unlock()
+func (sc *scrubber) verifyCopy(shard segue.ShardID, id segue.SessionID) {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
 
-	w.scrub.swaps[shard] = id
-	wake.Signal(w.scrub.wake)
+	sc.swaps[shard] = id
+	wake.Signal(sc.wake)
 }
 
 // Scrub checks an embedded store until ctx is done.
-func (w *Writer) Scrub(ctx context.Context) {
+func (sc *scrubber) Scrub(ctx context.Context) {
 	select {
-	case <-w.ready:
+	case <-sc.ready:
 	case <-ctx.Done():
 		return
 	}
@@ -88,29 +101,29 @@ func (w *Writer) Scrub(ctx context.Context) {
 
 	group.Go(func() {
 		for wait := scrubAfter; clock.Pause(ctx, wait); wait = scrubRest {
-			w.scrubAll(ctx)
+			sc.scrubAll(ctx)
 		}
 	})
 
 	for {
-		w.scrub.mu.Lock()
-		for shard, id := range w.scrub.swaps {
-			group.Go(func() { w.verifySwap(ctx, shard, id) })
+		sc.mu.Lock()
+		for shard, id := range sc.swaps {
+			group.Go(func() { sc.verifySwap(ctx, shard, id) })
 		}
 
-		for shard := range w.scrub.suspects {
-			if !w.scrub.running[shard] {
-				w.scrub.running[shard] = true
-				delete(w.scrub.suspects, shard)
-				group.Go(func() { w.repairShard(ctx, shard) })
+		for shard := range sc.suspects {
+			if !sc.running[shard] {
+				sc.running[shard] = true
+				delete(sc.suspects, shard)
+				group.Go(func() { sc.repairShard(ctx, shard) })
 			}
 		}
 
-		clear(w.scrub.swaps)
-		w.scrub.mu.Unlock()
+		clear(sc.swaps)
+		sc.mu.Unlock()
 
 		select {
-		case <-w.scrub.wake:
+		case <-sc.wake:
 		case <-ctx.Done():
 			return
 		}
@@ -118,7 +131,7 @@ func (w *Writer) Scrub(ctx context.Context) {
 }
 
 // scrubAll makes one paced pass.
-func (w *Writer) scrubAll(ctx context.Context) {
+func (sc *scrubber) scrubAll(ctx context.Context) {
 	read := 0
 	pace := func(size int) {
 		read += size
@@ -128,50 +141,50 @@ func (w *Writer) scrubAll(ctx context.Context) {
 		}
 	}
 
-	rebuilt := w.rebuilds.done.Load()
-	intact := w.readRebuilding(ctx, func() error { return cmp.Or(w.checkFiles(ctx, pace), w.checkMeta(ctx)) }) == nil
+	rebuilt := sc.rebuilds.done.Load()
+	intact := sc.readRebuilding(ctx, func() error { return cmp.Or(sc.checkFiles(ctx, pace), sc.checkMeta(ctx)) }) == nil
 
-	for shard := range segue.ShardID(w.Cluster.Shards()) {
-		if err := w.checkShard(ctx, shard, pace); err != nil && ctx.Err() == nil {
+	for shard := range segue.ShardID(sc.Cluster.Shards()) {
+		if err := sc.checkShard(ctx, shard, pace); err != nil && ctx.Err() == nil {
 			intact = false
 
-			w.suspect(shard)
+			sc.suspect(shard)
 		}
 	}
 
-	if intact && w.rebuilds.done.Load() == rebuilt {
-		w.deleteSetAside(ctx)
+	if intact && sc.rebuilds.done.Load() == rebuilt {
+		sc.deleteSetAside(ctx)
 	}
 }
 
 // checkFiles repairs the damage that the page cache hides from the checks of records.
-func (w *Writer) checkFiles(ctx context.Context, pace func(size int)) error {
-	if w.file() == nil {
+func (sc *scrubber) checkFiles(ctx context.Context, pace func(size int)) error {
+	if sc.file() == nil {
 		return nil
 	}
 
-	return w.file().Scrub(ctx, pace, func() { w.repairedPage(ctx) })
+	return sc.file().Scrub(ctx, pace, func() { sc.repairedPage(ctx) })
 }
 
-// checkPages is [Writer.checkFiles] for one shard, without pauses.
-func (w *Writer) checkPages(ctx context.Context, shard segue.ShardID) error {
-	if w.file() == nil {
+// checkPages is [scrubber.checkFiles] for one shard, without pauses.
+func (sc *scrubber) checkPages(ctx context.Context, shard segue.ShardID) error {
+	if sc.file() == nil {
 		return nil
 	}
 
-	return w.file().ScrubShard(ctx, shard, func() { w.repairedPage(ctx) })
+	return sc.file().ScrubShard(ctx, shard, func() { sc.repairedPage(ctx) })
 }
 
-func (w *Writer) repairedPage(ctx context.Context) {
-	w.Log.WarnContext(ctx, "repaired a damaged page of the store from the page cache; check the disk")
-	w.Repaired(FromMemory)
+func (sc *scrubber) repairedPage(ctx context.Context) {
+	sc.Log.WarnContext(ctx, "repaired a damaged page of the store from the page cache; check the disk")
+	sc.Repaired(FromMemory)
 }
 
 // checkMeta has this incarnation's registration written again if the store's metadata is damaged.
-func (w *Writer) checkMeta(ctx context.Context) error {
-	for _, key := range [][]byte{nodeKey(w.Cluster.ID()), w.startKey(w.Cluster.Inc()), w.positionKey(0)} {
-		if _, err := (boundedReader{w.Store}).Get(ctx, metaShard, key); errors.Is(err, store.ErrDamaged) {
-			w.enqueue(&job{enrols: true})
+func (sc *scrubber) checkMeta(ctx context.Context) error {
+	for _, key := range [][]byte{nodeKey(sc.Cluster.ID()), sc.startKey(sc.Cluster.Inc()), sc.positionKey(0)} {
+		if _, err := (boundedReader{sc.Store}).Get(ctx, metaShard, key); errors.Is(err, store.ErrDamaged) {
+			sc.pending.enqueue(&job{enrols: true})
 
 			return err
 		}
@@ -182,17 +195,17 @@ func (w *Writer) checkMeta(ctx context.Context) error {
 
 // deleteSetAside deletes the files that rebuilds have replaced, once every shard is served without an unaccepted loss.
 // Until then a specialist may still recover records from them.
-func (w *Writer) deleteSetAside(ctx context.Context) {
-	if w.file() == nil || len(w.file().SetAside()) == 0 {
+func (sc *scrubber) deleteSetAside(ctx context.Context) {
+	if sc.file() == nil || len(sc.file().SetAside()) == 0 {
 		return
 	}
 
-	shards := make([]segue.ShardID, w.Cluster.Shards())
+	shards := make([]segue.ShardID, sc.Cluster.Shards())
 	for i := range shards {
 		shards[i] = segue.ShardID(i)
 	}
 
-	successors := w.Retainer.Successors(ctx, shards)
+	successors := sc.Retainer.Successors(ctx, shards)
 
 	for _, shard := range shards {
 		next := disposal.Successor{Admitted: successors[shard].Admitted, Lossy: successors[shard].Lossy}
@@ -201,30 +214,30 @@ func (w *Writer) deleteSetAside(ctx context.Context) {
 		}
 	}
 
-	if err := w.file().DeleteSetAside(ctx); err != nil {
-		w.Log.WarnContext(ctx, "failed to delete a damaged store file", "err", err)
+	if err := sc.file().DeleteSetAside(ctx); err != nil {
+		sc.Log.WarnContext(ctx, "failed to delete a damaged store file", "err", err)
 	}
 }
 
 // repairShard checks a shard until it is intact. While the store cannot read it, that is a fault of the store.
-func (w *Writer) repairShard(ctx context.Context, shard segue.ShardID) {
+func (sc *scrubber) repairShard(ctx context.Context, shard segue.ShardID) {
 	backoff := clock.Backoff{Min: minRetry, Max: maxRepairRetry}
 
 	clock.Pause(ctx, minRetry) // the host may still be encoding the processes that the last check has mended
 
 	for reported := false; ; {
-		err := w.checkShard(ctx, shard, nil)
+		err := sc.checkShard(ctx, shard, nil)
 
 		if unreadable := broken(err) && !errors.Is(err, errUnrepaired); unreadable {
 			reported, backoff.Max = true, rebuildRetry
-			_ = w.reportUnreadable(ctx, shard, shard, err) // no caller waits for the fault
+			_ = sc.reportUnreadable(ctx, shard, shard, err) // no caller waits for the fault
 		} else if reported {
 			reported = false
-			w.health.setUnreadable(shard, nil)
+			sc.health.setUnreadable(shard, nil)
 		}
 
 		if err == nil {
-			w.scrub.finish(shard)
+			sc.markIntact(shard)
 		}
 
 		if err == nil || !backoff.Wait(ctx) {
@@ -234,43 +247,43 @@ func (w *Writer) repairShard(ctx context.Context, shard segue.ShardID) {
 }
 
 // makeIntact checks a shard until it is intact, for a few seconds at most.
-func (w *Writer) makeIntact(ctx context.Context, shard segue.ShardID) error {
+func (sc *scrubber) makeIntact(ctx context.Context, shard segue.ShardID) error {
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 
-	err := w.checkShard(ctx, shard, nil)
+	err := sc.checkShard(ctx, shard, nil)
 	for round := 1; err != nil && round < verifyRounds && backoff.Wait(ctx); round++ {
-		err = w.checkShard(ctx, shard, nil)
+		err = sc.checkShard(ctx, shard, nil)
 	}
 
 	return err
 }
 
 // verifySwap tells the driver whether the copy of a mirror is intact, after any repairs.
-func (w *Writer) verifySwap(ctx context.Context, shard segue.ShardID, id segue.SessionID) {
-	switch err := w.makeIntact(ctx, shard); {
+func (sc *scrubber) verifySwap(ctx context.Context, shard segue.ShardID, id segue.SessionID) {
+	switch err := sc.makeIntact(ctx, shard); {
 	case ctx.Err() != nil:
 	case err != nil:
-		w.suspect(shard)
-		w.Lifecycle.Driver().Verified(shard, id, err.Error())
+		sc.suspect(shard)
+		sc.Lifecycle.Driver().Verified(shard, id, err.Error())
 	default:
-		w.Lifecycle.Driver().Verified(shard, id, "")
+		sc.Lifecycle.Driver().Verified(shard, id, "")
 	}
 }
 
 // checkShard reads a stored shard, and starts to repair its damaged processes. It returns nil only if it found none. Without
 // pace, it counts as one of the concurrent reads.
-func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(size int)) error {
+func (sc *scrubber) checkShard(ctx context.Context, shard segue.ShardID, pace func(size int)) error {
 	var (
 		damaged []segue.Address
 		holed   bool
 	)
 
-	rebuilt := w.rebuilds.done.Load()
+	rebuilt := sc.rebuilds.done.Load()
 
-	err := w.readRebuilding(ctx, func() (err error) {
-		_, holed, err = w.marker(ctx, shard)
+	err := sc.readRebuilding(ctx, func() (err error) {
+		_, holed, err = sc.marker(ctx, shard)
 		if err == nil {
-			damaged, err = w.findDamaged(ctx, shard, holed, pace)
+			damaged, err = sc.findDamaged(ctx, shard, holed, pace)
 		}
 
 		return err
@@ -280,7 +293,7 @@ func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(
 	}
 
 	for _, addr := range damaged {
-		if needed, failure := w.mend(ctx, shard, addr); errors.Is(failure, errTwinAway) {
+		if needed, failure := sc.mend(ctx, shard, addr); errors.Is(failure, errTwinAway) {
 			return failure
 		} else if needed {
 			err = errUnrepaired
@@ -289,29 +302,29 @@ func (w *Writer) checkShard(ctx context.Context, shard segue.ShardID, pace func(
 
 	switch {
 	case err != nil:
-		return cmp.Or(w.flushBounded(ctx), err)
-	case rebuilt != w.rebuilds.done.Load():
+		return cmp.Or(sc.pending.flushBounded(ctx), err)
+	case rebuilt != sc.rebuilds.done.Load():
 		return errUnrepaired
 	case holed:
-		err = w.closeShard(ctx, shard, rebuilt)
+		err = sc.closeShard(ctx, shard, rebuilt)
 	}
 
 	if err == nil {
-		w.rebuilds.holed.CompareAndDelete(shard, rebuilt)
+		sc.rebuilds.holed.CompareAndDelete(shard, rebuilt)
 	}
 
 	return err
 }
 
 // closeShard removes the mark of a holed shard that has all its processes again.
-func (w *Writer) closeShard(ctx context.Context, shard segue.ShardID, rebuilt uint64) error {
-	d := w.Lifecycle.Driver()
+func (sc *scrubber) closeShard(ctx context.Context, shard segue.ShardID, rebuilt uint64) error {
+	d := sc.Lifecycle.Driver()
 
 	if d.Remark(shard) {
 		write := handoff.Write{Op: handoff.WriteClaim, Shard: shard, Home: shard}
-		w.enqueue(&job{Write: write, ops: []store.Op{deleteHoled()}, unlessRebuilt: new(rebuilt)})
+		sc.pending.enqueue(&job{Write: write, ops: []store.Op{deleteHoled()}, unlessRebuilt: new(rebuilt)})
 
-		return w.flushBounded(ctx)
+		return sc.pending.flushBounded(ctx)
 	}
 
 	var err error
@@ -327,10 +340,10 @@ func (w *Writer) closeShard(ctx context.Context, shard segue.ShardID, rebuilt ui
 
 // findDamaged returns the processes whose records fail their checksums, and the passive ones that the store lacks in their
 // version. In a holed shard it returns all that are missing or incomplete.
-func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed bool, pace func(size int)) ([]segue.Address, error) {
+func (sc *scrubber) findDamaged(ctx context.Context, shard segue.ShardID, holed bool, pace func(size int)) ([]segue.Address, error) {
 	due := versions{} // the least versions that the store must have; the scan removes those that it has
 
-	w.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
+	sc.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 		if holed {
 			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { due[addr] = 0 })
 			r.EachApart(func(addr segue.Address) { due[addr] = 0 })
@@ -340,30 +353,30 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 	})
 
 	if holed {
-		if err := w.flushBounded(ctx); err != nil {
+		if err := sc.pending.flushBounded(ctx); err != nil {
 			return nil, err
 		}
 	}
 
 	if pace == nil {
 		select {
-		case w.reads <- struct{}{}:
-			defer func() { <-w.reads }()
+		case sc.reads <- struct{}{}:
+			defer func() { <-sc.reads }()
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 
-		if err := w.checkPages(ctx, shard); err != nil {
+		if err := sc.checkPages(ctx, shard); err != nil {
 			return nil, err
 		}
 
-		if !holed && w.looksIntact(ctx, shard, due) {
+		if !holed && sc.looksIntact(ctx, shard, due) {
 			return nil, nil
 		}
 	}
 
-	err := w.scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), MaxBytes: scrubStep}, func(p *storedProcess) error {
-		if w.damaged(p, due[p.addr], holed) {
+	err := sc.scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), MaxBytes: scrubStep}, func(p *storedProcess) error {
+		if sc.damaged(p, due[p.addr], holed) {
 			due[p.addr] = 0
 		} else {
 			delete(due, p.addr)
@@ -381,12 +394,12 @@ func (w *Writer) findDamaged(ctx context.Context, shard segue.ShardID, holed boo
 
 // damaged reports whether a stored process fails its checksums. In a holed shard, or if a version is due, its chain must also
 // be whole.
-func (w *Writer) damaged(p *storedProcess, due uint64, holed bool) bool {
+func (sc *scrubber) damaged(p *storedProcess, due uint64, holed bool) bool {
 	if !holed && due == 0 {
 		return p.damage != nil
 	}
 
-	s, err := w.revive(p)
+	s, err := sc.revive(p)
 	if err != nil {
 		return !errors.Is(err, handoff.ErrEntryFormat)
 	}
@@ -396,7 +409,7 @@ func (w *Writer) damaged(p *storedProcess, due uint64, holed bool) bool {
 
 // looksIntact reports whether a shard passes its checksums and has the due processes. It does not compare their versions, and
 // so is much faster than a scan. Each swap waits for it.
-func (w *Writer) looksIntact(ctx context.Context, shard segue.ShardID, due versions) bool {
+func (sc *scrubber) looksIntact(ctx context.Context, shard segue.ShardID, due versions) bool {
 	missing := len(due)
 
 	visit := func(key []byte) {
@@ -408,5 +421,5 @@ func (w *Writer) looksIntact(ctx context.Context, shard segue.ShardID, due versi
 		}
 	}
 
-	return w.file() != nil && w.file().Verify(ctx, shard, visit) == nil && missing == 0
+	return sc.file() != nil && sc.file().Verify(ctx, shard, visit) == nil && missing == 0
 }

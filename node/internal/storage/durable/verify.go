@@ -24,59 +24,59 @@ type versions map[segue.Address]uint64
 
 // VerifyHeld writes each process again whose version in an embedded store differs from that in memory. The node must
 // have stopped serving. After a failure of the store, [Writer.LacksWrites] reports true.
-func (w *Writer) VerifyHeld(ctx context.Context) error {
-	if w.shared() || !w.verified() {
+func (sc *scrubber) VerifyHeld(ctx context.Context) error {
+	if sc.shared() || !sc.verified() {
 		return nil
 	}
 
-	if err := w.readRebuilding(ctx, func() error { return w.checkFilesBriefly(ctx) }); broken(err) {
-		w.unverified.Store(true)
+	if err := sc.readRebuilding(ctx, func() error { return sc.checkFilesBriefly(ctx) }); broken(err) {
+		sc.unverified.Store(true)
 
 		return fmt.Errorf("failed to verify the store: %w", err)
 	}
 
-	rebuilt := w.rebuilds.done.Load()
+	rebuilt := sc.rebuilds.done.Load()
 
-	for shard := range segue.ShardID(w.Cluster.Shards()) {
-		if err := w.readRebuilding(ctx, func() error { return w.verifyShard(ctx, shard) }); err != nil {
-			w.unverified.Store(ctx.Err() == nil)
+	for shard := range segue.ShardID(sc.Cluster.Shards()) {
+		if err := sc.readRebuilding(ctx, func() error { return sc.verifyShard(ctx, shard) }); err != nil {
+			sc.unverified.Store(ctx.Err() == nil)
 
 			return fmt.Errorf("failed to verify shard %d in the store: %w", shard, err)
 		}
 	}
 
-	if w.rebuilds.done.Load() != rebuilt { // that may have holed a shard that was already verified
-		return w.VerifyHeld(ctx)
+	if sc.rebuilds.done.Load() != rebuilt { // that may have holed a shard that was already verified
+		return sc.VerifyHeld(ctx)
 	}
 
 	return nil
 }
 
-// checkFilesBriefly is [Writer.checkFiles] at full speed, within stopScrub. Reading each shard's pages would take much longer.
-func (w *Writer) checkFilesBriefly(ctx context.Context) error {
+// checkFilesBriefly is [scrubber.checkFiles] at full speed, within stopScrub. Reading each shard's pages would take much longer.
+func (sc *scrubber) checkFilesBriefly(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopScrub)
 	defer cancel()
 
-	return w.checkFiles(ctx, func(int) {})
+	return sc.checkFiles(ctx, func(int) {})
 }
 
-func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
-	held, scan := w.heldVersions(shard)
-	if _, holed := w.rebuilds.holed.Load(shard); len(held) == 0 && !scan && !holed {
+func (sc *scrubber) verifyShard(ctx context.Context, shard segue.ShardID) error {
+	held, scan := sc.heldVersions(shard)
+	if _, holed := sc.rebuilds.holed.Load(shard); len(held) == 0 && !scan && !holed {
 		return nil
 	}
 
-	if err := w.flushBounded(ctx); err != nil {
+	if err := sc.pending.flushBounded(ctx); err != nil {
 		return err
 	}
 
 	// The next load reports an incomplete copy by itself.
-	marker, holed, err := w.marker(ctx, shard)
+	marker, holed, err := sc.marker(ctx, shard)
 	if err != nil || (marker != handoff.MarkerComplete && !holed) {
 		return err
 	}
 
-	stored, err := w.storedVersions(ctx, shard, held, scan)
+	stored, err := sc.storedVersions(ctx, shard, held, scan)
 	if err != nil {
 		return err
 	}
@@ -88,24 +88,24 @@ func (w *Writer) verifyShard(ctx context.Context, shard segue.ShardID) error {
 		return same
 	})
 
-	switch rewritten := w.rewriteDiffering(ctx, shard, held, stored); {
+	switch rewritten := sc.rewriteDiffering(ctx, shard, held, stored); {
 	case holed:
-		return w.makeIntact(ctx, shard)
+		return sc.makeIntact(ctx, shard)
 	case rewritten == 0:
 		return nil
 	}
 
-	return w.flushBounded(ctx)
+	return sc.pending.flushBounded(ctx)
 }
 
 // heldVersions returns the versions of the durable processes of an owned or mirrored shard, and whether to scan the stored
 // shard. If most processes are passive, it returns only those in memory.
-func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
-	d := w.Lifecycle.Driver()
+func (sc *scrubber) heldVersions(shard segue.ShardID) (held versions, scan bool) {
+	d := sc.Lifecycle.Driver()
 	held = versions{}
 
 	note := func(addr segue.Address, _ handoff.Mode, ver uint64) {
-		if w.Policy.Of(addr.Kind) != handoff.Volatile {
+		if sc.Policy.Of(addr.Kind) != handoff.Volatile {
 			held[addr] = ver
 		}
 	}
@@ -115,11 +115,11 @@ func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
 			return
 		}
 
-		scan = w.FetchPassive == nil || r.Count() <= scanFactor*len(w.Host.Entries(shard))
+		scan = sc.FetchPassive == nil || r.Count() <= scanFactor*len(sc.Host.Entries(shard))
 		if scan {
 			r.Each(note)
 		} else {
-			r.Keep(w.Lifecycle.Moment(), func(e *handoff.Effect) {
+			r.Keep(sc.Lifecycle.Moment(), func(e *handoff.Effect) {
 				if e.Exists {
 					note(e.Process, handoff.Local, e.Ver)
 				}
@@ -131,11 +131,11 @@ func (w *Writer) heldVersions(shard segue.ShardID) (held versions, scan bool) {
 }
 
 // storedVersions reads the whole shard, or only the held processes. It leaves out the damaged ones.
-func (w *Writer) storedVersions(ctx context.Context, shard segue.ShardID, held versions, scan bool) (versions, error) {
+func (sc *scrubber) storedVersions(ctx context.Context, shard segue.ShardID, held versions, scan bool) (versions, error) {
 	stored := make(versions, len(held))
 
 	note := func(p *storedProcess) error {
-		if chain, _, err := p.replay(w.Host.LimitsOf(p.addr.Kind)); err == nil && len(chain.Records) > 0 {
+		if chain, _, err := p.replay(sc.Host.LimitsOf(p.addr.Kind)); err == nil && len(chain.Records) > 0 {
 			stored[p.addr] = chain.Ver
 		}
 
@@ -143,11 +143,11 @@ func (w *Writer) storedVersions(ctx context.Context, shard segue.ShardID, held v
 	}
 
 	if scan {
-		return stored, w.read(ctx, shard, segue.Address{}, note)
+		return stored, sc.read(ctx, shard, segue.Address{}, note)
 	}
 
 	for addr := range held {
-		if err := w.read(ctx, shard, addr, note); err != nil {
+		if err := sc.read(ctx, shard, addr, note); err != nil {
 			return nil, err
 		}
 	}
@@ -158,10 +158,10 @@ func (w *Writer) storedVersions(ctx context.Context, shard segue.ShardID, held v
 // rewriteDiffering queues the processes that the store lacks in their held version, and the removal of the surplus
 // ones that have ended. It returns their number. A surplus process that the memory does not know stays, because the
 // store may have its only copy.
-func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lacking, surplus versions) (count int) {
+func (sc *scrubber) rewriteDiffering(ctx context.Context, shard segue.ShardID, lacking, surplus versions) (count int) {
 	var failed error
 
-	w.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
+	sc.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 		maps.DeleteFunc(surplus, func(addr segue.Address, stored uint64) bool {
 			ver, _ := r.Version(addr)
 
@@ -172,7 +172,7 @@ func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lack
 			return
 		}
 
-		r.Keep(w.Lifecycle.Moment(), func(e *handoff.Effect) {
+		r.Keep(sc.Lifecycle.Moment(), func(e *handoff.Effect) {
 			ver, lacks := lacking[e.Process]
 			_, ended := surplus[e.Process]
 
@@ -181,7 +181,7 @@ func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lack
 				return
 			}
 
-			if err := w.replaceChain(e); err != nil {
+			if err := sc.replaceChain(e); err != nil {
 				failed = errors.Join(failed, fmt.Errorf("%s: %w", e.Process, err))
 			} else {
 				count++
@@ -190,11 +190,11 @@ func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lack
 	})
 
 	if count > 0 {
-		w.Log.ErrorContext(ctx, "the store lacks writes that the memory has; writing them again", "shard", shard, "processes", count)
+		sc.Log.ErrorContext(ctx, "the store lacks writes that the memory has; writing them again", "shard", shard, "processes", count)
 	}
 
 	if failed != nil { // only a warning, because no caller has seen a state that cannot be encoded
-		w.Log.WarnContext(ctx, "failed to encode processes that are newer than their stored state", "shard", shard, "err", failed)
+		sc.Log.WarnContext(ctx, "failed to encode processes that are newer than their stored state", "shard", shard, "err", failed)
 	}
 
 	return count
@@ -202,22 +202,22 @@ func (w *Writer) rewriteDiffering(ctx context.Context, shard segue.ShardID, lack
 
 // replaceChain queues the deletion of a stored process together with its present state, if it has one. Like a
 // compaction, it does not build on what this node believes to be stored. The shard is locked.
-func (w *Writer) replaceChain(e *handoff.Effect) error {
+func (sc *scrubber) replaceChain(e *handoff.Effect) error {
 	write := handoff.Write{Op: handoff.WriteDelete, Shard: e.Shard, Home: e.Shard, Process: e.Process, Trim: true}
 	ops := appendOps(nil, &write)
 
 	if e.Exists {
-		state, err := w.Host.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, w.Lifecycle.Driver().Self())
+		state, err := sc.Host.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, sc.Lifecycle.Driver().Self())
 		if err != nil {
 			return err
 		}
 
-		entry := handoff.EncodeSnapshot(state, e.Ver, e.Table, w.Lifecycle.Clock())
-		handoff.StampEntry(entry, w.Lifecycle.Time().Latest())
+		entry := handoff.EncodeSnapshot(state, e.Ver, e.Table, sc.Lifecycle.Clock())
+		handoff.StampEntry(entry, sc.Lifecycle.Time().Latest())
 		ops = putSnapshot(trim(nil, &write), headKey(e.Process), entry)
 	}
 
-	w.enqueue(&job{Write: write, ops: ops})
+	sc.pending.enqueue(&job{Write: write, ops: ops})
 
 	return nil
 }

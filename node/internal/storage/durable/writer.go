@@ -24,19 +24,16 @@ const (
 type Writer struct {
 	*backend
 	*pendingWrites
+	*scrubber
 
 	tasks sync.WaitGroup
 
 	oldest atomic.Int64 // by the node's clock, when the oldest uncommitted write was queued; 0 for none
 	latest atomic.Pointer[timedCommit]
 
-	rebuilds rebuilds
-	scrub    scrubQueue
-
 	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
 	rewrites   atomic.Int64 // shard repairs begun since the store was last confirmed complete
-	unverified atomic.Bool  // [Writer.VerifyHeld] could not compare the store with memory
 
 	// Only the committing goroutine uses the fields below.
 
@@ -60,15 +57,13 @@ type Writer struct {
 func NewWriter(cfg Config) *Writer {
 	w := &Writer{backend: newBackend(cfg)}
 	w.pendingWrites = &pendingWrites{backend: w.backend, wake: make(chan struct{}, 1)}
+	w.scrubber = newScrubber(w.pendingWrites)
 	w.homeTokens = map[segue.ShardID]segue.Token{}
 	w.chains = map[segue.Address]*growth{}
 	w.leftovers = map[segue.ShardID]bool{}
 	w.writable = map[segue.ShardID]bool{}
 	w.successors = make(chan retain.Successors, 1)
 	w.successors <- nil
-	w.scrub.wake = make(chan struct{}, 1)
-	w.scrub.suspects, w.scrub.running = map[segue.ShardID]bool{}, map[segue.ShardID]bool{}
-	w.scrub.swaps = map[segue.ShardID]segue.SessionID{}
 	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
 
 	return w
@@ -177,7 +172,7 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 		}
 
 		select {
-		case <-w.wake:
+		case <-w.pendingWrites.wake:
 		case <-due.C:
 		case <-tick.C:
 			w.probe(ctx)
