@@ -75,37 +75,37 @@ func (be *backend) dropStaleCoverage(ctx context.Context) error {
 
 // readCoverage adds the stored coverage to a load, if it is current. It must run before the audit, which overwrites the key
 // of the shard's last auditor.
-func (w *Writer) readCoverage(ctx context.Context, load *handoff.Write, lineage *cluster.Lineage, l *handoff.Loaded) error {
+func (ld *loader) readCoverage(ctx context.Context, load *handoff.Write, lineage *cluster.Lineage, l *handoff.Loaded) error {
 	if load.Process != (segue.Address{}) {
-		if kept, err := w.keepCoverage(ctx, load.From.Inc); !kept {
+		if kept, err := ld.keepCoverage(ctx, load.From.Inc); !kept {
 			return err
 		}
 
-		return w.expect(ctx, load.Home, []string{load.Process.String()}, l)
+		return ld.expect(ctx, load.Home, []string{load.Process.String()}, l)
 	}
 
-	value, found, err := w.lookup(ctx, load.Home, coverageKey)
+	value, found, err := ld.lookup(ctx, load.Home, coverageKey)
 	if !found {
 		return err
 	}
 
-	signature := value[:min(len(value), len(w.signature()))]
+	signature := value[:min(len(value), len(ld.signature()))]
 
-	if current, err := w.coverageCurrent(ctx, load.Home, signature, lineage); err != nil {
+	if current, err := ld.coverageCurrent(ctx, load.Home, signature, lineage); err != nil {
 		return err
-	} else if !current && !lineage.Inherited && len(l.Processes) > 0 && ownedBefore(lineage, w.decodeAuditor(signature)) {
+	} else if !current && !lineage.Inherited && len(l.Processes) > 0 && ownedBefore(lineage, ld.decodeAuditor(signature)) {
 		l.Coverage.Lost = []string{"(possibly: writes of an owner that did not use the store)"} // the load should have discarded the copy
 
 		return nil
 	} else if !current {
-		w.enqueue(&job{Shard: load.Shard, Home: load.Home, token: w.tokenOf(load), ops: []store.Op{deleteCoverage()}})
+		ld.pending.enqueue(&job{Shard: load.Shard, Home: load.Home, token: ld.tokenOf(load), ops: []store.Op{deleteCoverage()}})
 
 		return nil
 	}
 
 	l.Coverage = coverage.Decode(value[len(signature):])
 
-	if inc := lineage.PartialMirror; inc != 0 && inc == w.decodeAuditor(signature) {
+	if inc := lineage.PartialMirror; inc != 0 && inc == ld.decodeAuditor(signature) {
 		for i := range l.Processes { // a mirror's record of a quarantined process is left from an earlier copy
 			p := &l.Processes[i]
 			p.Gap = p.Gap || slices.Contains(l.Coverage.Lacks, p.Process.String())
@@ -114,7 +114,7 @@ func (w *Writer) readCoverage(ctx context.Context, load *handoff.Write, lineage 
 		return nil
 	}
 
-	return w.expect(ctx, load.Home, l.Coverage.Lacks, l)
+	return ld.expect(ctx, load.Home, l.Coverage.Lacks, l)
 }
 
 // ownedBefore reports whether an incarnation owned a shard before its previous owner did.
@@ -123,11 +123,11 @@ func ownedBefore(lineage *cluster.Lineage, inc segue.Incarnation) bool {
 }
 
 // expect sets l.Coverage.Lacks to the named quarantined processes that have not ended, so that the load looks for them.
-func (w *Writer) expect(ctx context.Context, home segue.ShardID, names []string, l *handoff.Loaded) error {
+func (ld *loader) expect(ctx context.Context, home segue.ShardID, names []string, l *handoff.Loaded) error {
 	l.Coverage.Lacks = nil
 
 	for _, name := range names {
-		if _, ended, err := w.lookup(ctx, home, endedPrefix+name); err != nil {
+		if _, ended, err := ld.lookup(ctx, home, endedPrefix+name); err != nil {
 			return err
 		} else if !ended {
 			l.Coverage.Lacks = append(l.Coverage.Lacks, name)
@@ -138,28 +138,28 @@ func (w *Writer) expect(ctx context.Context, home segue.ShardID, names []string,
 }
 
 // coverageCurrent reports whether the coverage with a signature describes the stored shard.
-func (w *Writer) coverageCurrent(ctx context.Context, shard segue.ShardID, signature []byte, lineage *cluster.Lineage) (bool, error) {
-	if !w.shared() { // see dropStaleCoverage
+func (ld *loader) coverageCurrent(ctx context.Context, shard segue.ShardID, signature []byte, lineage *cluster.Lineage) (bool, error) {
+	if !ld.shared() { // see dropStaleCoverage
 		return true, nil
 	}
 
 	// For a writer of a former cluster this finds the end of the lineage, so all owners of this cluster count.
-	i := slices.Index(lineage.Owners[:], w.decodeAuditor(signature))
+	i := slices.Index(lineage.Owners[:], ld.decodeAuditor(signature))
 	if i < 0 {
 		return false, nil
 	}
 
-	auditor, found, err := w.lookup(ctx, shard, auditorKey)
+	auditor, found, err := ld.lookup(ctx, shard, auditorKey)
 	if err != nil {
 		return false, err
 	}
 
 	since := slices.Clone(lineage.Owners[:i])
 	if found && !bytes.Equal(auditor, signature) {
-		since = append(since, w.decodeAuditor(auditor))
+		since = append(since, ld.decodeAuditor(auditor))
 	}
 
-	return w.keepCoverage(ctx, since...)
+	return ld.keepCoverage(ctx, since...)
 }
 
 // ended reports whether a stored record holds only the replies of a process that no longer exists.

@@ -98,21 +98,21 @@ func putIdleTimes(owner []byte, times map[segue.Address]time.Duration) ([]store.
 }
 
 // resumeIdleTimes adds the saved idle times to a loaded shard, and deletes them from the store. It must precede
-// [Writer.audit], which overwrites the stored identity of the shard's last owner. A process whose time cannot be
+// [loader.audit], which overwrites the stored identity of the shard's last owner. A process whose time cannot be
 // read or trusted starts its timeout again.
-func (w *Writer) resumeIdleTimes(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
+func (ld *loader) resumeIdleTimes(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
 	if load.Process != (segue.Address{}) || len(l.Processes) == 0 {
 		return
 	}
 
 	times, found := map[string]time.Duration{}, false
 
-	for record, err := range store.All(ctx, boundedReader{w.Store}, load.Home, store.Query{Prefix: []byte{classIdle}}) {
+	for record, err := range store.All(ctx, boundedReader{ld.Store}, load.Home, store.Query{Prefix: []byte{classIdle}}) {
 		var part idlePart
 
 		found = true
 
-		if err != nil || wire.Unmarshal(record.Value, &part, wire.TransferLimits()) != nil || !w.servedLast(ctx, load, part.Owner) {
+		if err != nil || wire.Unmarshal(record.Value, &part, wire.TransferLimits()) != nil || !ld.servedLast(ctx, load, part.Owner) {
 			break
 		}
 
@@ -127,14 +127,14 @@ func (w *Writer) resumeIdleTimes(ctx context.Context, load *handoff.Write, l *ha
 		l.Processes[i].Idle = times[l.Processes[i].Process.String()]
 	}
 
-	w.enqueueOps(load.Shard, load.Epoch, deleteIdleTimes())
+	ld.pending.enqueueOps(load.Shard, load.Epoch, deleteIdleTimes())
 }
 
 // servedLast reports whether the Raft log and the store agree that a shard has had no owner since the given one.
 // Otherwise the saved idle times may be stale: a later owner may have used the processes, and would not have
 // deleted the times if it ran an older version of Segue.
-func (w *Writer) servedLast(ctx context.Context, load *handoff.Write, owner []byte) bool {
-	auditor, err := boundedReader{w.Store}.Get(ctx, load.Home, []byte(auditorKey))
+func (ld *loader) servedLast(ctx context.Context, load *handoff.Write, owner []byte) bool {
+	auditor, err := boundedReader{ld.Store}.Get(ctx, load.Home, []byte(auditorKey))
 
-	return err == nil && bytes.Equal(auditor, owner) && w.decodeAuditor(owner) == load.From.Inc
+	return err == nil && bytes.Equal(auditor, owner) && ld.decodeAuditor(owner) == load.From.Inc
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -21,39 +22,48 @@ const (
 	fetchTimeout    = 5 * time.Second // how long the process of a hung turn waits for its stored state
 )
 
+// A loader reads the shards that this node acquires, and has those written again that the store has lost.
+type loader struct {
+	*backend
+
+	pending  *pendingWrites
+	scrub    *scrubber
+	rewrites atomic.Int64 // shard repairs begun since the store was last confirmed complete
+}
+
 // load reads what a [handoff.WriteLoad] asks for, until it succeeds or the shard has left.
-func (w *Writer) load(ctx context.Context, write *handoff.Write) {
+func (ld *loader) load(ctx context.Context, write *handoff.Write) {
 	select {
-	case <-w.Lifecycle.MayLoad:
+	case <-ld.Lifecycle.MayLoad:
 	case <-ctx.Done():
 		return
 	}
 
-	d := w.Lifecycle.Driver()
-	defer w.health.setUnreadable(write.Shard, nil)
+	d := ld.Lifecycle.Driver()
+	defer ld.health.setUnreadable(write.Shard, nil)
 
-	w.readUntil(ctx, func() error {
-		if w.Loads != nil && write.Process == (segue.Address{}) {
-			w.Loads.Wait(ctx)
+	ld.readUntil(ctx, func() error {
+		if ld.Loads != nil && write.Process == (segue.Address{}) {
+			ld.Loads.Wait(ctx)
 		}
 
-		loaded, err := w.readRepaired(ctx, write)
+		loaded, err := ld.readRepaired(ctx, write)
 		if err == nil {
-			w.resumeIdleTimes(ctx, write, loaded)
-			err = w.readRebuilding(ctx, func() error { return w.checkLoaded(ctx, write, loaded) })
+			ld.resumeIdleTimes(ctx, write, loaded)
+			err = ld.scrub.readRebuilding(ctx, func() error { return ld.checkLoaded(ctx, write, loaded) })
 		}
 
 		if err == nil {
-			w.restamp(ctx, loaded)
-			w.markResumed(ctx, write, loaded)
-			w.charge(loaded)
+			ld.restamp(ctx, loaded)
+			ld.markResumed(ctx, write, loaded)
+			ld.charge(loaded)
 			d.Loaded(write, loaded)
 		}
 
 		return err
 	}, func(err error) bool {
 		if !errors.Is(err, errTwinAway) {
-			err = w.reportUnreadable(ctx, write.Shard, write.Home, err)
+			err = ld.scrub.reportUnreadable(ctx, write.Shard, write.Home, err)
 		}
 
 		return d.LoadFailed(write, err.Error())
@@ -70,20 +80,20 @@ func (sc *scrubber) reportUnreadable(ctx context.Context, shard, home segue.Shar
 	return err
 }
 
-// readRepaired is [Writer.readShard] with the repair of any damage. What it cannot repair is reported as lost.
-func (w *Writer) readRepaired(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, err error) {
+// readRepaired is [loader.readShard] with the repair of any damage. What it cannot repair is reported as lost.
+func (ld *loader) readRepaired(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, err error) {
 	var damage loadDamage
 
 	read := func() (err error) {
-		l, damage, err = w.readShard(ctx, write)
+		l, damage, err = ld.readShard(ctx, write)
 
 		return err
 	}
 
-	err = w.readRebuilding(ctx, read)
+	err = ld.scrub.readRebuilding(ctx, read)
 	if err == nil && (damage.holed || len(damage.processes) > 0) {
 		var written bool
-		written, err = w.repairLoad(ctx, write, l, damage)
+		written, err = ld.repairLoad(ctx, write, l, damage)
 		if written && err == nil {
 			err = read()
 		}
@@ -94,23 +104,23 @@ func (w *Writer) readRepaired(ctx context.Context, write *handoff.Write) (l *han
 	}
 
 	if damage.holed && l.Marker == handoff.MarkerIncomplete {
-		w.suspect(write.Home) // its mark is removed once the loss is recorded
+		ld.scrub.suspect(write.Home) // its mark is removed once the loss is recorded
 	}
 
 	for addr, cause := range damage.processes {
-		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
+		ld.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
 			"shard", write.Home, "process", addr.String(), "err", cause)
-		w.health.setDamaged(addr, write.Home)
+		ld.health.setDamaged(addr, write.Home)
 	}
 
 	return l, nil
 }
 
 // charge reports the loaded processes that stay in memory to the [memlimit.LoadPacer].
-func (w *Writer) charge(l *handoff.Loaded) {
+func (ld *loader) charge(l *handoff.Loaded) {
 	for i := range l.Processes {
-		if s := &l.Processes[i]; w.Loads != nil && (!s.Dormant || s.Outdated) {
-			w.Loads.Loaded(len(s.Record.Bytes))
+		if s := &l.Processes[i]; ld.Loads != nil && (!s.Dormant || s.Outdated) {
+			ld.Loads.Loaded(len(s.Record.Bytes))
 		}
 	}
 }
@@ -118,19 +128,19 @@ func (w *Writer) charge(l *handoff.Loaded) {
 // restamp starts a new generation of each process that may lack acknowledged writes, because the query result from which a
 // follower started may include those writes. A process that is still in memory ignores its loaded record, and so is
 // unaffected.
-func (w *Writer) restamp(ctx context.Context, l *handoff.Loaded) {
+func (ld *loader) restamp(ctx context.Context, l *handoff.Loaded) {
 	all := l.Rewound || l.Marker == handoff.MarkerIncomplete
 
 	for i := range l.Processes {
 		s := &l.Processes[i]
 
-		stale := all || s.Gap || (l.Unsynced && w.Policy.Of(s.Process.Kind) == handoff.Async)
+		stale := all || s.Gap || (l.Unsynced && ld.Policy.Of(s.Process.Kind) == handoff.Async)
 		if !stale {
 			continue
 		}
 
-		if err := w.Images.RestampStored(s); err != nil {
-			w.Log.WarnContext(ctx, "failed to reset the followers of a process that may lack writes",
+		if err := ld.Images.RestampStored(s); err != nil {
+			ld.Log.WarnContext(ctx, "failed to reset the followers of a process that may lack writes",
 				"process", s.Process.String(), "err", err)
 		}
 	}
@@ -138,37 +148,37 @@ func (w *Writer) restamp(ctx context.Context, l *handoff.Loaded) {
 
 // markResumed gives the processes of a rewound shard their provenance, so that a newer copy can still replace them.
 // A repair needs none, because the memory has every write.
-func (w *Writer) markResumed(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
-	if !l.Rewound || w.repairs(load) {
+func (ld *loader) markResumed(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
+	if !l.Rewound || ld.repairs(load) {
 		return
 	}
 
 	from := image.Provenance{Position: l.Coverage.Position, Holder: load.From.Inc}
 
-	w.Cluster.Table(func(t *ownership.Table) {
+	ld.Cluster.Table(func(t *ownership.Table) {
 		from.Log, from.Epoch = image.LogID(t.ID, t.Generation), t.At(load.Home).Epoch
 	})
 
 	for i := range l.Processes {
 		if err := image.ResumeStored(&l.Processes[i], from); err != nil {
-			w.Log.WarnContext(ctx, "failed to mark a process that may lack writes", "process", l.Processes[i].Process.String(), "err", err)
+			ld.Log.WarnContext(ctx, "failed to mark a process that may lack writes", "process", l.Processes[i].Process.String(), "err", err)
 		}
 	}
 }
 
 // readUntil calls read, within the limit of concurrent reads, until it succeeds or again returns false.
-func (w *Writer) readUntil(ctx context.Context, read func() error, again func(error) bool) {
+func (ld *loader) readUntil(ctx context.Context, read func() error, again func(error) bool) {
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 
 	for {
 		select {
-		case w.reads <- struct{}{}:
+		case ld.reads <- struct{}{}:
 		case <-ctx.Done():
 			return
 		}
 
 		err := read()
-		<-w.reads
+		<-ld.reads
 
 		if err == nil || ctx.Err() != nil || !again(err) || !backoff.Wait(ctx) {
 			return
@@ -178,44 +188,44 @@ func (w *Writer) readUntil(ctx context.Context, read func() error, again func(er
 
 // repairs reports whether a load is part of the repair after a rewind: this incarnation already has the shard in
 // memory.
-func (w *Writer) repairs(load *handoff.Write) bool { return load.From.Inc == w.Cluster.Inc() }
+func (ld *loader) repairs(load *handoff.Write) bool { return load.From.Inc == ld.Cluster.Inc() }
 
 // checkLoaded marks l as incomplete or rewound if the store lacks data that the shard should have. It runs after
 // the shard was read, so that it also notices a rewind during the read.
-func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handoff.Loaded) (err error) {
-	if w.repairs(load) {
+func (ld *loader) checkLoaded(ctx context.Context, load *handoff.Write, l *handoff.Loaded) (err error) {
+	if ld.repairs(load) {
 		l.Rewound = true
 
 		return nil
 	}
 
-	lineage := w.Cluster.Lineage(load.Shard)
-	if l.Marker == handoff.MarkerAbsent && w.current(load) && !w.provesEmpty(&lineage) {
+	lineage := ld.Cluster.Lineage(load.Shard)
+	if l.Marker == handoff.MarkerAbsent && ld.current(load) && !ld.provesEmpty(&lineage) {
 		l.Marker = handoff.MarkerIncomplete
 	}
 
-	if !w.current(load) {
+	if !ld.current(load) {
 		return nil
 	}
 
-	if err := w.readCoverage(ctx, load, &lineage, l); err != nil {
+	if err := ld.readCoverage(ctx, load, &lineage, l); err != nil {
 		return err
 	}
 
 	if load.Process == (segue.Address{}) {
-		l.Coverage.Position, err = w.lastWrite(ctx, load.Home)
+		l.Coverage.Position, err = ld.lastWrite(ctx, load.Home)
 		if err != nil {
 			return err
 		}
 	}
 
-	l.Rewound, err = w.audit(ctx, load)
+	l.Rewound, err = ld.audit(ctx, load)
 	if l.Rewound && lineage.Unused && len(l.Processes) == 0 {
 		l.Rewound, l.Marker = false, handoff.MarkerAbsent // there was nothing to lose
 	}
 
 	if l.Rewound {
-		w.Log.ErrorContext(ctx, "the store went back in time and lacks writes of a shard's former owner", "shard", load.Home)
+		ld.Log.ErrorContext(ctx, "the store went back in time and lacks writes of a shard's former owner", "shard", load.Home)
 	}
 
 	return err
@@ -223,12 +233,12 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 
 // provesEmpty reports whether a shard is legitimately absent from the store that should have it. That requires proof that
 // neither its previous owner nor a former cluster, which may have kept the shard elsewhere, had processes to store.
-func (w *Writer) provesEmpty(lineage *cluster.Lineage) (empty bool) {
-	if !w.shared() || (lineage.Inherited && !lineage.Unused) { // an embedded store was offered as complete
+func (ld *loader) provesEmpty(lineage *cluster.Lineage) (empty bool) {
+	if !ld.shared() || (lineage.Inherited && !lineage.Unused) { // an embedded store was offered as complete
 		return false
 	}
 
-	w.Cluster.Table(func(t *ownership.Table) {
+	ld.Cluster.Table(func(t *ownership.Table) {
 		if origin := Origin(t); origin != nil {
 			empty = origin.Empty
 		} else {
@@ -239,16 +249,16 @@ func (w *Writer) provesEmpty(lineage *cluster.Lineage) (empty bool) {
 	return empty || lineage.Outdated != segue.Token{}
 }
 
-func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, damage loadDamage, err error) {
+func (ld *loader) readShard(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, damage loadDamage, err error) {
 	l = &handoff.Loaded{Turn: write.Turn, Skipped: write.Keep}
 	damage.processes = map[segue.Address]error{}
 
-	err = w.read(ctx, write.Home, write.Process, func(p *storedProcess) error {
+	err = ld.read(ctx, write.Home, write.Process, func(p *storedProcess) error {
 		if slices.Contains(write.Keep, p.addr) {
 			return nil
 		}
 
-		s, err := w.revive(p)
+		s, err := ld.revive(p)
 
 		switch {
 		case errors.Is(err, handoff.ErrEntryFormat):
@@ -257,8 +267,8 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 			damage.processes[p.addr] = err
 			s = handoff.Stored{Process: p.addr, Trim: true}
 		default:
-			s.Ended = w.ended(s.Record)
-			s.Dormant = w.FetchPassive != nil && w.Host.Dormant(p.addr, s.Record)
+			s.Ended = ld.ended(s.Record)
+			s.Dormant = ld.FetchPassive != nil && ld.Host.Dormant(p.addr, s.Record)
 		}
 
 		if p.addr != (segue.Address{}) {
@@ -269,7 +279,7 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 	})
 
 	if err == nil && write.Process == (segue.Address{}) { // the markers are read last, because the store may be rebuilt meanwhile
-		damage.holed, err = w.readMarkers(ctx, write.Home, l)
+		damage.holed, err = ld.readMarkers(ctx, write.Home, l)
 	}
 
 	if damage.processes[segue.Address{}] != nil {
@@ -280,14 +290,14 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 }
 
 // readMarkers adds the markers of a shard to its load, and reports whether the store has lost that of a complete copy.
-func (w *Writer) readMarkers(ctx context.Context, shard segue.ShardID, l *handoff.Loaded) (lost bool, err error) {
-	l.Marker, lost, err = w.marker(ctx, shard)
+func (ld *loader) readMarkers(ctx context.Context, shard segue.ShardID, l *handoff.Loaded) (lost bool, err error) {
+	l.Marker, lost, err = ld.marker(ctx, shard)
 	if err != nil {
 		return false, err
 	}
 
 	// A key that cannot be read counts as present.
-	_, err = boundedReader{w.Store}.Get(ctx, shard, []byte(unsyncedKey))
+	_, err = boundedReader{ld.Store}.Get(ctx, shard, []byte(unsyncedKey))
 	l.Unsynced = !errors.Is(err, store.ErrNotFound)
 
 	if errors.Is(err, store.ErrUnavailable) || broken(err) {

@@ -157,8 +157,8 @@ type loadDamage struct {
 
 // repairLoad replaces the damaged records of a shard that is being loaded, from the disk of the node that had its other
 // copy. It reports whether it has written any, and fails while that node is a member and does not answer.
-func (w *Writer) repairLoad(ctx context.Context, load *handoff.Write, l *handoff.Loaded, damage loadDamage) (bool, error) {
-	twin := w.formerTwin(load)
+func (ld *loader) repairLoad(ctx context.Context, load *handoff.Write, l *handoff.Loaded, damage loadDamage) (bool, error) {
+	twin := ld.formerTwin(load)
 	if twin.IsZero() {
 		return false, nil
 	}
@@ -174,7 +174,7 @@ func (w *Writer) repairLoad(ctx context.Context, load *handoff.Write, l *handoff
 	var listing TwinResponse
 
 	if damage.holed {
-		a, err := w.askTwin(ctx, twin, &TwinRequest{Shard: load.Shard, Former: load.From.Inc})
+		a, err := ld.askTwin(ctx, twin, &TwinRequest{Shard: load.Shard, Former: load.From.Inc})
 		if err != nil {
 			return false, err
 		}
@@ -185,7 +185,7 @@ func (w *Writer) repairLoad(ctx context.Context, load *handoff.Write, l *handoff
 	}
 
 	ask := func(ctx context.Context, i int) (*TwinResponse, error) {
-		return w.askTwin(ctx, twin, &TwinRequest{Shard: load.Shard, Process: wanted[i].String(), Former: load.From.Inc})
+		return ld.askTwin(ctx, twin, &TwinRequest{Shard: load.Shard, Process: wanted[i].String(), Former: load.From.Inc})
 	}
 
 	i := 0
@@ -195,15 +195,15 @@ func (w *Writer) repairLoad(ctx context.Context, load *handoff.Write, l *handoff
 			return false, err
 		}
 
-		w.putLoaded(ctx, load, wanted[i], a, damage.processes[wanted[i]] == nil)
+		ld.putLoaded(ctx, load, wanted[i], a, damage.processes[wanted[i]] == nil)
 		i++
 	}
 
 	if listing.Found {
-		w.whileLoading(load, func(*handoff.Replica) { w.putMarks(load.Shard, closeHoles(), listing.Unsynced) })
+		ld.whileLoading(load, func(*handoff.Replica) { ld.putMarks(load.Shard, closeHoles(), listing.Unsynced) })
 	}
 
-	return true, w.Flush(ctx)
+	return true, ld.pending.Flush(ctx)
 }
 
 // missingFrom returns those of the processes that a load has neither read nor skipped.
@@ -217,33 +217,33 @@ func missingFrom(l *handoff.Loaded, all []segue.Address) []segue.Address {
 }
 
 // putLoaded queues the twin's answer for a process. If neither copy has the state of a missing one, it is stored as lost.
-func (w *Writer) putLoaded(ctx context.Context, load *handoff.Write, addr segue.Address, a *TwinResponse, missing bool) {
-	w.whileLoading(load, func(r *handoff.Replica) {
+func (ld *loader) putLoaded(ctx context.Context, load *handoff.Write, addr segue.Address, a *TwinResponse, missing bool) {
+	ld.whileLoading(load, func(r *handoff.Replica) {
 		switch {
 		case a.Found:
-			w.putMarks(load.Shard, nil, a.Unsynced)
-			w.putRepair(r, load.Shard, addr, anyVersion, a.Value)
-			w.repaired(ctx, load.Shard, addr, FromPeer)
+			ld.putMarks(load.Shard, nil, a.Unsynced)
+			ld.scrub.putRepair(r, load.Shard, addr, anyVersion, a.Value)
+			ld.scrub.repaired(ctx, load.Shard, addr, FromPeer)
 		case missing:
-			w.putRepair(r, load.Shard, addr, anyVersion, statelessEntry())
+			ld.scrub.putRepair(r, load.Shard, addr, anyVersion, statelessEntry())
 		}
 	})
 }
 
 // putMarks queues changes to a shard's markers, and the marker of unsynced writes if the twin has it.
-func (w *Writer) putMarks(shard segue.ShardID, ops []store.Op, unsynced bool) {
+func (ld *loader) putMarks(shard segue.ShardID, ops []store.Op, unsynced bool) {
 	if unsynced {
 		ops = appendOps(ops, &handoff.Write{Op: handoff.WriteUnsynced})
 	}
 
 	if len(ops) > 0 {
-		w.enqueue(&job{Op: handoff.WriteClaim, Shard: shard, Home: shard, ops: ops})
+		ld.pending.enqueue(&job{Op: handoff.WriteClaim, Shard: shard, Home: shard, ops: ops})
 	}
 }
 
 // whileLoading calls f under the shard's lock, unless the load is obsolete.
-func (w *Writer) whileLoading(load *handoff.Write, f func(r *handoff.Replica)) {
-	w.Lifecycle.Driver().Inspect(load.Shard, func(r *handoff.Replica) {
+func (ld *loader) whileLoading(load *handoff.Write, f func(r *handoff.Replica)) {
+	ld.Lifecycle.Driver().Inspect(load.Shard, func(r *handoff.Replica) {
 		if r.Loading() && r.View().Epoch == load.Epoch {
 			f(r)
 		}
@@ -251,18 +251,18 @@ func (w *Writer) whileLoading(load *handoff.Write, f func(r *handoff.Replica)) {
 }
 
 // formerTwin returns the member whose disk had the other copy of a shard that is being loaded, or zero.
-func (w *Writer) formerTwin(load *handoff.Write) (twin segue.NodeID) {
-	if w.shared() || load.Process != (segue.Address{}) || !w.current(load) || w.Cluster.Lineage(load.Shard).PartialMirror != 0 {
+func (ld *loader) formerTwin(load *handoff.Write) (twin segue.NodeID) {
+	if ld.shared() || load.Process != (segue.Address{}) || !ld.current(load) || ld.Cluster.Lineage(load.Shard).PartialMirror != 0 {
 		return twin
 	}
 
-	w.Cluster.Table(func(t *ownership.Table) {
+	ld.Cluster.Table(func(t *ownership.Table) {
 		twin = load.From.Node
-		if former := t.FormerMirrors[load.Shard]; twin == w.Cluster.ID() && former.OwnerInc == load.From.Inc {
+		if former := t.FormerMirrors[load.Shard]; twin == ld.Cluster.ID() && former.OwnerInc == load.From.Inc {
 			twin = former.Node
 		}
 
-		if m, member := t.Members[twin]; !member || m.Fenced || twin == w.Cluster.ID() {
+		if m, member := t.Members[twin]; !member || m.Fenced || twin == ld.Cluster.ID() {
 			twin = segue.NodeID{}
 		}
 	})

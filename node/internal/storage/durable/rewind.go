@@ -118,9 +118,9 @@ func (w *Writer) newlyRewound(t *ownership.Table) (shards []segue.ShardID) {
 }
 
 // rewrite makes the driver write a shard to the store again, and counts the repair for [Writer.confirmRepairs].
-func (w *Writer) rewrite(shard segue.ShardID) {
-	w.Lifecycle.Driver().Rewound(shard)
-	w.rewrites.Add(1)
+func (ld *loader) rewrite(shard segue.ShardID) {
+	ld.Lifecycle.Driver().Rewound(shard)
+	ld.rewrites.Add(1)
 }
 
 // confirmRepairs reports whether all writes that the store had lost are stored again.
@@ -176,26 +176,26 @@ func (w *Writer) Retire(ctx context.Context) {
 
 // audit reports whether the store lacks writes to a shard that it confirmed to former owners. If
 // not, it records that this incarnation has checked them.
-func (w *Writer) audit(ctx context.Context, acquire *handoff.Write) (rewound bool, err error) {
-	checked, err := w.lastAuditor(ctx, acquire.Shard)
+func (ld *loader) audit(ctx context.Context, acquire *handoff.Write) (rewound bool, err error) {
+	checked, err := ld.lastAuditor(ctx, acquire.Shard)
 	if err != nil {
 		return false, err
 	}
 
 	var known map[segue.Incarnation]position
 
-	lineage := w.Cluster.Lineage(acquire.Shard)
+	lineage := ld.Cluster.Lineage(acquire.Shard)
 
-	w.Cluster.Table(func(t *ownership.Table) { known = w.suspects(t, acquire.From, checked, &lineage) })
+	ld.Cluster.Table(func(t *ownership.Table) { known = ld.suspects(t, acquire.From, checked, &lineage) })
 
 	for inc, p := range known {
-		if intact, err := w.intact(ctx, inc, p); !intact {
+		if intact, err := ld.intact(ctx, inc, p); !intact {
 			return err == nil, err
 		}
 	}
 
 	vouch := handoff.Write{Shard: acquire.Shard, Home: acquire.Shard}
-	w.enqueue(&job{Write: vouch, token: w.tokenOf(acquire), vouches: true})
+	ld.pending.enqueue(&job{Write: vouch, token: ld.tokenOf(acquire), vouches: true})
 
 	return false, nil
 }
@@ -203,21 +203,21 @@ func (w *Writer) audit(ctx context.Context, acquire *handoff.Write) (rewound boo
 // suspects returns the incarnations whose writes a new owner relies on, with their positions.
 // These are its predecessor and the last owner that checked the shard. If the two differ, further
 // owners may have come between them.
-func (w *Writer) suspects(
+func (ld *loader) suspects(
 	t *ownership.Table, from handoff.Peer, checked segue.Incarnation, lineage *cluster.Lineage,
 ) map[segue.Incarnation]position {
 	known := map[segue.Incarnation]position{}
 
 	switch {
-	case w.shared() && !lineage.Inherited:
+	case ld.shared() && !lineage.Inherited:
 		return nil
-	case w.shared(), from.Node == w.Cluster.ID():
+	case ld.shared(), from.Node == ld.Cluster.ID():
 		known[from.Inc] = recordedPosition(t, from.Inc)
 	}
 
 	known[checked] = recordedPosition(t, checked)
 
-	if w.shared() && checked != from.Inc {
+	if ld.shared() && checked != from.Inc {
 		for inc, p := range notes.StorePosition.All(t) {
 			if p.Shared && mayHaveOwnedSince(lineage, inc, checked) && !isMember(t, inc) && len(known) < maxSuspects {
 				known[inc] = position(p.Commit)
@@ -227,14 +227,14 @@ func (w *Writer) suspects(
 
 	// The holders of formerly quarantined processes count until a successor of their heir has checked the shard.
 	i := slices.Index(lineage.Owners[:], lineage.Heir)
-	if w.shared() && lineage.Heir != 0 && i >= 0 && !slices.Contains(lineage.Owners[:i], checked) {
+	if ld.shared() && lineage.Heir != 0 && i >= 0 && !slices.Contains(lineage.Owners[:i], checked) {
 		for _, inc := range lineage.Holders {
 			known[inc] = recordedPosition(t, inc)
 		}
 	}
 
 	delete(known, 0)
-	delete(known, w.Cluster.Inc())
+	delete(known, ld.Cluster.Inc())
 
 	return known
 }
@@ -254,23 +254,23 @@ func mayHaveOwnedSince(lineage *cluster.Lineage, inc, earlier segue.Incarnation)
 }
 
 // lastAuditor returns the incarnation that last audited a shard or marked its stored copy as complete, or 0.
-func (w *Writer) lastAuditor(ctx context.Context, shard segue.ShardID) (segue.Incarnation, error) {
-	value, _, err := w.lookup(ctx, shard, auditorKey)
+func (ld *loader) lastAuditor(ctx context.Context, shard segue.ShardID) (segue.Incarnation, error) {
+	value, _, err := ld.lookup(ctx, shard, auditorKey)
 	if err != nil {
 		return 0, fmt.Errorf("read the last owner of shard %d: %w", shard, err)
 	}
 
-	return w.decodeAuditor(value), nil
+	return ld.decodeAuditor(value), nil
 }
 
 // auditClaim audits a shard that arrived by handoff, and has it written again if the store lacks writes of its
 // former owners. It retries while the store cannot be read.
-func (w *Writer) auditClaim(ctx context.Context, claim *handoff.Write) {
-	w.readUntil(ctx, func() error {
-		rewound, err := w.audit(ctx, claim)
+func (ld *loader) auditClaim(ctx context.Context, claim *handoff.Write) {
+	ld.readUntil(ctx, func() error {
+		rewound, err := ld.audit(ctx, claim)
 		if rewound {
-			w.Log.ErrorContext(ctx, "the store lacks writes of a shard's former owner; writing the shard again", "shard", claim.Shard)
-			w.rewrite(claim.Shard)
+			ld.Log.ErrorContext(ctx, "the store lacks writes of a shard's former owner; writing the shard again", "shard", claim.Shard)
+			ld.rewrite(claim.Shard)
 		}
 
 		return err

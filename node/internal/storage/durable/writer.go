@@ -25,6 +25,7 @@ type Writer struct {
 	*backend
 	*pendingWrites
 	*scrubber
+	*loader
 
 	tasks sync.WaitGroup
 
@@ -33,7 +34,6 @@ type Writer struct {
 
 	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
-	rewrites   atomic.Int64 // shard repairs begun since the store was last confirmed complete
 
 	// Only the committing goroutine uses the fields below.
 
@@ -58,6 +58,7 @@ func NewWriter(cfg Config) *Writer {
 	w := &Writer{backend: newBackend(cfg)}
 	w.pendingWrites = &pendingWrites{backend: w.backend, wake: make(chan struct{}, 1)}
 	w.scrubber = newScrubber(w.pendingWrites)
+	w.loader = &loader{backend: w.backend, pending: w.pendingWrites, scrub: w.scrubber}
 	w.homeTokens = map[segue.ShardID]segue.Token{}
 	w.chains = map[segue.Address]*growth{}
 	w.leftovers = map[segue.ShardID]bool{}
