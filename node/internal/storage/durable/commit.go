@@ -26,51 +26,51 @@ var errStalled = fmt.Errorf("a write has not finished for %v", stallAfter)
 
 // commit writes a group of jobs in one transaction, and marks as fenced those whose fencing token the store
 // rejects. It never skips a write: it reports false only if ctx is done or the node has to stop.
-func (w *Writer) commit(ctx context.Context, group []job) bool {
+func (c *committer) commit(ctx context.Context, group []job) bool {
 	began := time.Now()
-	size := w.prepare(group)
+	size := c.prepare(group)
 
-	w.markPositions(group)
-	w.oldest.Store(group[0].queued)
-	defer w.oldest.Store(0)
+	c.markPositions(group)
+	c.oldest.Store(group[0].queued)
+	defer c.oldest.Store(0)
 
-	attempts, rebuilt := 0, w.rebuilds.done.Load()
+	attempts, rebuilt := 0, c.scrub.rebuilds.done.Load()
 
-	ok := w.retryStore(ctx, size, func(attempt context.Context) error {
+	ok := c.retryStore(ctx, size, func(attempt context.Context) error {
 		attempts++
 
-		if w.rebuilds.done.Load() != rebuilt {
+		if c.scrub.rebuilds.done.Load() != rebuilt {
 			unsplit(group)
 		}
 
-		if err := w.prove(ctx, group); err != nil { // uses ctx, because retaining a large shard may outlast an attempt
+		if err := c.prove(ctx, group); err != nil { // uses ctx, because retaining a large shard may outlast an attempt
 			return err
 		}
 
-		err := w.write(attempt, group)
+		err := c.write(attempt, group)
 		if errors.Is(err, store.ErrSuperseded) {
-			return cmp.Or(w.checkBinding(attempt), store.ErrUnavailable)
+			return cmp.Or(c.checkBinding(attempt), store.ErrUnavailable)
 		}
 
 		return err
 	})
 	if ok && size > 0 {
 		took := time.Since(began)
-		w.Committed(took, size)
-		w.latest.Store(&timedCommit{began.Add(took), took})
+		c.Committed(took, size)
+		c.latest.Store(&timedCommit{began.Add(took), took})
 	}
 
 	// A failed attempt may mean a database failover, which can lose earlier commits, so check for a rewind.
 	if ok && (attempts > 1 || slices.ContainsFunc(group, func(j job) bool { return j.probes })) {
-		w.probe(ctx)
+		c.probe(ctx)
 	}
 
 	return ok
 }
 
 // prepare stamps and lays out the jobs of a group, and returns the bytes that they write.
-func (w *Writer) prepare(group []job) (size int) {
-	now, clusterTime := w.Lifecycle.Clock(), w.Lifecycle.Time().Latest()
+func (c *committer) prepare(group []job) (size int) {
+	now, clusterTime := c.Lifecycle.Clock(), c.Lifecycle.Time().Latest()
 
 	for i := range group {
 		j := &group[i]
@@ -78,12 +78,12 @@ func (w *Writer) prepare(group []job) (size int) {
 			handoff.StampEntry(j.Data, clusterTime.Add(time.Duration(j.At-now)))
 		}
 
-		if j.Op == handoff.WriteLoad && w.shared() {
-			w.prepareLoad(j)
+		if j.Op == handoff.WriteLoad && c.shared() {
+			c.prepareLoad(j)
 		}
 
-		if !w.shared() {
-			w.layouts.plan(j, w.Images.PatchBudget()/2)
+		if !c.shared() {
+			c.layouts.plan(j, c.Images.PatchBudget()/2)
 		}
 
 		size += j.written()
@@ -93,32 +93,32 @@ func (w *Writer) prepare(group []job) (size int) {
 }
 
 // write makes one attempt to commit a group, together with its commit number (see [position]).
-func (w *Writer) write(ctx context.Context, group []job) error {
-	if err := w.followPlacement(ctx); err != nil {
+func (c *committer) write(ctx context.Context, group []job) error {
+	if err := c.followPlacement(ctx); err != nil {
 		return err
 	}
 
-	next := position(w.position.Load() + 1)
+	next := position(c.position.Load() + 1)
 	enrols := slices.ContainsFunc(group, func(j job) bool { return j.enrols })
 
-	write := w.Store.Write
+	write := c.Store.Write
 	if slices.ContainsFunc(group, func(j job) bool { return j.empties }) {
-		write = w.file().WriteToCopy
+		write = c.file().WriteToCopy
 	}
 
 	for {
-		batches := w.batches(group)
+		batches := c.batches(group)
 		if enrols {
-			batches = append(batches, w.enrolling())
+			batches = append(batches, c.enrolling())
 		}
 
 		if len(batches) == 0 {
 			return nil
 		}
 
-		err := write(ctx, append(batches, w.advance(next, enrols)))
+		err := write(ctx, append(batches, c.advance(next, enrols)))
 		if stale, is := errors.AsType[*store.StaleError](err); is {
-			w.fence(group, stale.Current)
+			c.fence(group, stale.Current)
 
 			continue
 		}
@@ -127,52 +127,52 @@ func (w *Writer) write(ctx context.Context, group []job) error {
 			return err
 		}
 
-		for i := 0; i < len(batches) && w.shared(); i++ {
+		for i := 0; i < len(batches) && c.shared(); i++ {
 			if batches[i].Shard != metaShard {
-				w.written[batches[i].Shard] = next
+				c.written[batches[i].Shard] = next
 			}
 		}
 
-		w.repairing = w.repairing && !enrols
-		w.reached(next)
+		c.repairing = c.repairing && !enrols
+		c.reached(next)
 
 		return nil
 	}
 }
 
 // retryStore calls the store until it succeeds, and reports its faults meanwhile.
-func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Context) error) bool {
+func (c *committer) retryStore(ctx context.Context, size int, call func(context.Context) error) bool {
 	began := time.Now()
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 
 	for {
-		w.rebuildIfDue(ctx)
+		c.rebuildIfDue(ctx)
 
-		err := w.attempt(ctx, size, call)
+		err := c.attempt(ctx, size, call)
 		if broken(err) {
-			w.rebuilds.wanted.Store(w.rebuilds.done.Load() + 1)
+			c.scrub.rebuilds.wanted.Store(c.scrub.rebuilds.done.Load() + 1)
 
-			if w.rebuildIfDue(ctx) {
+			if c.rebuildIfDue(ctx) {
 				continue
 			}
 		}
 
 		switch {
 		case err == nil:
-			w.setFault(nil)
+			c.setFault(nil)
 
 			return true
 		case errors.Is(err, store.ErrSuperseded), errors.Is(err, store.ErrMismatch),
 			errors.Is(err, store.ErrFormat), errors.Is(err, errLostStore):
-			w.setFault(err)
-			w.Fatal(fmt.Errorf("store: %w", err))
+			c.setFault(err)
+			c.Fatal(fmt.Errorf("store: %w", err))
 
 			return false
 		case ctx.Err() != nil:
 			return false
 		case errors.Is(err, errAdopted), errors.Is(err, errWatching):
 		case !errors.Is(err, store.ErrUnavailable) || time.Since(began) >= outageAfter:
-			w.setFault(err)
+			c.setFault(err)
 		}
 
 		if !backoff.Wait(ctx) {
@@ -181,7 +181,7 @@ func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Con
 	}
 }
 
-func (w *Writer) attempt(ctx context.Context, size int, call func(context.Context) error) error {
+func (c *committer) attempt(ctx context.Context, size int, call func(context.Context) error) error {
 	allowance := time.Duration(size>>20) * time.Second
 
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout+allowance)
@@ -190,7 +190,7 @@ func (w *Writer) attempt(ctx context.Context, size int, call func(context.Contex
 	reported := make(chan struct{})
 	watchdog := time.AfterFunc(stallAfter+allowance, func() {
 		defer close(reported)
-		w.setFault(errStalled)
+		c.setFault(errStalled)
 	})
 
 	err := call(ctx)
@@ -205,12 +205,12 @@ func (w *Writer) attempt(ctx context.Context, size int, call func(context.Contex
 //
 // A quarantined process has a shard ID of its own, but its records stay in its home shard. An empty batch checks
 // the fencing token of its own ID, and the records are written under whichever token the home shard has.
-func (w *Writer) batches(group []job) []store.Batch {
+func (c *committer) batches(group []job) []store.Batch {
 	var batches []store.Batch
 
 	for i := range group {
 		j := &group[i]
-		if j.fenced || !j.hasShard() || (j.unlessRebuilt != nil && *j.unlessRebuilt != w.rebuilds.done.Load()) {
+		if j.fenced || !j.hasShard() || (j.unlessRebuilt != nil && *j.unlessRebuilt != c.scrub.rebuilds.done.Load()) {
 			continue
 		}
 
@@ -224,9 +224,9 @@ func (w *Writer) batches(group []job) []store.Batch {
 		}
 
 		token := j.token
-		if w.shared() && j.Shard != j.Home {
+		if c.shared() && j.Shard != j.Home {
 			batches = append(batches, store.Batch{Shard: j.Shard, Token: token})
-			token = w.homeTokens[j.Home]
+			token = c.homeTokens[j.Home]
 		}
 
 		if n := len(batches); n == 0 || batches[n-1].Shard != j.Home || batches[n-1].Token != token {
@@ -237,13 +237,13 @@ func (w *Writer) batches(group []job) []store.Batch {
 		case j.ops != nil:
 			b.Ops = append(b.Ops, j.ops...)
 		case j.Op == handoff.WriteCoverage:
-			b.Ops = append(b.Ops, w.putCoverage(&j.Write))
+			b.Ops = append(b.Ops, c.putCoverage(&j.Write))
 		case j.chain != nil:
 			b.Ops = replacePrefix(b.Ops, &j.Write)
-		case j.Op == handoff.WriteLoad && j.Proof.Valid() && w.clears(j):
+		case j.Op == handoff.WriteLoad && j.Proof.Valid() && c.clears(j):
 			b.Ops = discardCopy(b.Ops, &j.Write)
 		case j.vouches, j.Op == handoff.WriteComplete:
-			b.Ops = append(appendOps(b.Ops, &j.Write), w.putAuditor())
+			b.Ops = append(appendOps(b.Ops, &j.Write), c.putAuditor())
 		default:
 			b.Ops = appendOps(b.Ops, &j.Write)
 		}
@@ -257,11 +257,11 @@ func (w *Writer) batches(group []job) []store.Batch {
 	return batches
 }
 
-func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {
+func (c *committer) fence(group []job, current map[segue.ShardID]segue.Token) {
 	for i := range group {
 		j := &group[i]
 		if token, stale := current[j.Home]; stale {
-			w.homeTokens[j.Home] = token
+			c.homeTokens[j.Home] = token
 		}
 
 		if j.outdated.Compare(current[j.Shard]) < 0 {
@@ -278,11 +278,11 @@ func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {
 
 // prepareLoad sets the tokens with which a load from the shared store fences former owners and discards outdated
 // records.
-func (w *Writer) prepareLoad(load *job) {
-	lineage := w.Cluster.Lineage(load.Shard)
+func (c *committer) prepareLoad(load *job) {
+	lineage := c.Cluster.Lineage(load.Shard)
 	load.homeFence = lineage.HomeFence
 
-	if !w.repairs(&load.Write) && lineage.Outdated.Compare(load.token) < 0 {
+	if !c.loader.repairs(&load.Write) && lineage.Outdated.Compare(load.token) < 0 {
 		load.outdated = lineage.Outdated
 	}
 }

@@ -21,34 +21,34 @@ type growth struct {
 }
 
 // track updates the writer's bookkeeping after a job has finished.
-func (w *Writer) track(ctx context.Context, j *job) {
+func (c *committer) track(ctx context.Context, j *job) {
 	if !j.hasShard() {
 		return
 	}
 
-	delete(w.leftovers, j.Home)
+	delete(c.leftovers, j.Home)
 
 	switch {
 	case j.chain != nil:
 		j.chain.compacting, j.chain.snapshot = false, len(j.Data)
 	case j.fenced:
-		delete(w.chains, j.Process)
+		delete(c.chains, j.Process)
 	case j.Delta:
-		w.grow(ctx, j)
+		c.grow(ctx, j)
 	case j.Op == handoff.WriteSnapshot, j.Op == handoff.WriteDelete, j.Op == handoff.WriteLoad && j.Process != segue.Address{}:
-		delete(w.chains, j.Process)
-		w.health.replaced(j.Process, j.Home)
+		delete(c.chains, j.Process)
+		c.health.replaced(j.Process, j.Home)
 	case j.Op == handoff.WriteClear, j.Op == handoff.WriteLoad:
-		maps.DeleteFunc(w.chains, func(_ segue.Address, g *growth) bool { return g.home == j.Home })
-		w.health.replaced(segue.Address{}, j.Home)
+		maps.DeleteFunc(c.chains, func(_ segue.Address, g *growth) bool { return g.home == j.Home })
+		c.health.replaced(segue.Address{}, j.Home)
 	}
 }
 
-func (w *Writer) grow(ctx context.Context, j *job) {
-	g := w.chains[j.Process]
+func (c *committer) grow(ctx context.Context, j *job) {
+	g := c.chains[j.Process]
 	if g == nil {
 		g = &growth{home: j.Home}
-		w.chains[j.Process] = g
+		c.chains[j.Process] = g
 	}
 
 	g.deltas += len(j.Data)
@@ -60,36 +60,36 @@ func (w *Writer) grow(ctx context.Context, j *job) {
 
 	// The compaction keeps this token: if the shard leaves and returns meanwhile, its result is fenced.
 	result := job{Shard: j.Shard, Home: j.Home, Process: j.Process, token: j.token, chain: g}
-	w.tasks.Go(func() { w.compact(ctx, &result) })
+	c.tasks.Go(func() { c.compact(ctx, &result) })
 }
 
 // compact merges the stored chain of a process into one snapshot, and queues that. After a failure
 // it queues a job without data, so that a later delta starts another attempt.
-func (w *Writer) compact(ctx context.Context, result *job) {
+func (c *committer) compact(ctx context.Context, result *job) {
 	select {
-	case w.reads <- struct{}{}:
-		defer func() { <-w.reads }()
+	case c.reads <- struct{}{}:
+		defer func() { <-c.reads }()
 	case <-ctx.Done():
 		return
 	}
 
 	var record handoff.Sealed
 
-	chain, chunks, err := w.readOne(ctx, result.Home, result.Process)
+	chain, chunks, err := c.readOne(ctx, result.Home, result.Process)
 	if err == nil {
-		record, err = w.Images.Compact(result.Process, chain, chunks)
+		record, err = c.Images.Compact(result.Process, chain, chunks)
 	}
 
 	if err == nil {
-		w.Lifecycle.Driver().ExpireMessages(chain, result.Process)
+		c.Lifecycle.Driver().ExpireMessages(chain, result.Process)
 		result.Ver = chain.Ver
 		result.Session = chain.Session
 		result.Data = chain.Snapshot(record)
 	} else {
-		w.Log.DebugContext(ctx, "failed to compact a stored process", "process", result.Process.String(), "err", err)
+		c.Log.DebugContext(ctx, "failed to compact a stored process", "process", result.Process.String(), "err", err)
 	}
 
-	w.addCompacted(result)
+	c.pending.addCompacted(result)
 }
 
 // replacePrefix replaces a chain up to the version of a compacted snapshot.

@@ -26,9 +26,9 @@ const maxRetainedPerSweep = 8
 var errUnretained = errors.New("some of its processes could not be saved")
 
 // clears reports whether a job deletes the stored copy of a shard or of a quarantined process.
-func (w *Writer) clears(j *job) bool {
+func (c *committer) clears(j *job) bool {
 	if j.Op == handoff.WriteLoad {
-		return j.outdated != segue.Token{} || !w.current(&j.Write)
+		return j.outdated != segue.Token{} || !c.current(&j.Write)
 	}
 
 	return j.Op == handoff.WriteClear || j.Discards
@@ -36,33 +36,33 @@ func (w *Writer) clears(j *job) bool {
 
 // prove gives a proof of safe deletion to each job that deletes a stored copy. If the evidence is insufficient, it first
 // retains the copy in a file.
-func (w *Writer) prove(ctx context.Context, group []job) (err error) {
+func (c *committer) prove(ctx context.Context, group []job) (err error) {
 	for i := 0; i < len(group) && err == nil; i++ {
-		if j := &group[i]; !j.Proof.Valid() && w.clears(j) {
-			j.Proof, err = w.proofFor(ctx, j)
+		if j := &group[i]; !j.Proof.Valid() && c.clears(j) {
+			j.Proof, err = c.proofFor(ctx, j)
 		}
 	}
 
 	return err
 }
 
-func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
-	if w.shared() { // a shared store is cleared only of shards that a later owner has served without that store
+func (c *committer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
+	if c.shared() { // a shared store is cleared only of shards that a later owner has served without that store
 		return disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: true}}), nil
 	}
 
 	var e disposal.Evidence
 
-	held, err := w.describe(ctx, j)
+	held, err := c.describe(ctx, j)
 	if err != nil {
 		return disposal.Proof{}, err
 	}
 
 	e.Copy = held
 
-	at, _ := w.lastWrite(ctx, j.Home) // if the position is unknown, the other evidence decides
+	at, _ := c.lastWrite(ctx, j.Home) // if the position is unknown, the other evidence decides
 
-	w.Cluster.Table(func(t *ownership.Table) {
+	c.Cluster.Table(func(t *ownership.Table) {
 		e.Successor = retain.Logged(t, j.Home)
 		e.Successor.Older = retain.Ahead(t, j.Home, held, at)
 	})
@@ -71,7 +71,7 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 	e.Successor.Admitted = e.Successor.Admitted && (j.Op != handoff.WriteLoad || e.Successor.Lacks(held))
 
 	if j.Op == handoff.WriteClear && !j.exported && e.Successor.Lacks(held) {
-		e.Successor.Includes = w.Retainer.Included(ctx, j.Home, held, at)
+		e.Successor.Includes = c.Retainer.Included(ctx, j.Home, held, at)
 	}
 
 	if proof := disposal.Judge(e); proof.Valid() {
@@ -83,8 +83,8 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 	var saved retain.Saved
 
 	if !j.exported { // export only once: a second file would lack the same processes
-		export := func(add retain.Sink) error { return w.export(ctx, j, at, add) }
-		saved, err = w.Retainer.Save(retain.Store, w.Cluster.Inc(), shards, export)
+		export := func(add retain.Sink) error { return c.export(ctx, j, at, add) }
+		saved, err = c.Retainer.Save(retain.Store, c.Cluster.Inc(), shards, export)
 		j.exported = err == nil
 	}
 
@@ -94,7 +94,7 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 
 	if err != nil {
 		if j.blocked == 0 {
-			w.Cluster.Table(func(t *ownership.Table) { j.blocked = t.Index })
+			c.Cluster.Table(func(t *ownership.Table) { j.blocked = t.Index })
 		}
 
 		err = fmt.Errorf("failed to retain shard %d before its deletion; free disk space, or accept its losses: %w", j.Home, err)
@@ -104,39 +104,39 @@ func (w *Writer) proofFor(ctx context.Context, j *job) (disposal.Proof, error) {
 }
 
 // describe returns what the embedded store knows about the copy that a job deletes.
-func (w *Writer) describe(ctx context.Context, j *job) (disposal.Copy, error) {
+func (c *committer) describe(ctx context.Context, j *job) (disposal.Copy, error) {
 	prefix := []byte(processPrefix)
 	if j.Process != (segue.Address{}) {
 		prefix = headKey(j.Process)
 	}
 
-	page, err := boundedReader{w.Store}.Scan(ctx, j.Home, store.Query{Prefix: prefix, Limit: 1, KeysOnly: true})
+	page, err := boundedReader{c.Store}.Scan(ctx, j.Home, store.Query{Prefix: prefix, Limit: 1, KeysOnly: true})
 	if err == nil && len(page.Records) == 0 {
 		return disposal.Copy{Empty: true}, nil
 	}
 
-	marker, _, err := w.marker(ctx, j.Home)
+	marker, _, err := c.marker(ctx, j.Home)
 
-	return disposal.Copy{Durable: marker == handoff.MarkerComplete, Since: w.currentAt(ctx, j.Home), Listed: j.blocked}, err
+	return disposal.Copy{Durable: marker == handoff.MarkerComplete, Since: c.currentAt(ctx, j.Home), Listed: j.blocked}, err
 }
 
 // currentAt returns the last Raft index at which a stored shard is known to have been current. It is 0 if the store
 // does not say, and every loss then concerns the copy.
-func (w *Writer) currentAt(ctx context.Context, home segue.ShardID) uint64 {
-	auditor, _, _ := w.lookup(ctx, home, auditorKey)
-	since := uint64(w.decodeAuditor(auditor))
+func (c *committer) currentAt(ctx context.Context, home segue.ShardID) uint64 {
+	auditor, _, _ := c.lookup(ctx, home, auditorKey)
+	since := uint64(c.decodeAuditor(auditor))
 
-	value, _, _ := w.lookup(ctx, home, coverageKey)
-	if n := len(w.signature()); len(value) > n && w.decodeAuditor(value[:n]) != 0 {
+	value, _, _ := c.lookup(ctx, home, coverageKey)
+	if n := len(c.signature()); len(value) > n && c.decodeAuditor(value[:n]) != 0 {
 		return cmp.Or(coverage.Decode(value[n:]).Index, since)
 	}
 
 	return since
 }
 
-func (w *Writer) export(ctx context.Context, j *job, at coverage.Position, add retain.Sink) error {
-	return w.read(ctx, j.Home, j.Process, func(p *storedProcess) error {
-		s, err := w.revive(p)
+func (c *committer) export(ctx context.Context, j *job, at coverage.Position, add retain.Sink) error {
+	return c.read(ctx, j.Home, j.Process, func(p *storedProcess) error {
+		s, err := c.revive(p)
 
 		switch {
 		case err == nil:
@@ -145,7 +145,7 @@ func (w *Writer) export(ctx context.Context, j *job, at coverage.Position, add r
 			return fmt.Errorf("%s was stored by a later version of Segue: %w", p.addr, err)
 		}
 
-		w.Log.ErrorContext(ctx, "failed to retain a process", "process", p.addr.String(), "err", err)
+		c.Log.ErrorContext(ctx, "failed to retain a process", "process", p.addr.String(), "err", err)
 
 		return nil
 	})
@@ -153,21 +153,21 @@ func (w *Writer) export(ctx context.Context, j *job, at coverage.Position, add r
 
 // sweepLeftovers clears the copies of earlier starts whose shards other nodes now serve. It acts on the owners'
 // answers to the previous call, and asks them again in the background.
-func (w *Writer) sweepLeftovers(ctx context.Context) {
-	if len(w.leftovers) == 0 {
+func (c *committer) sweepLeftovers(ctx context.Context) {
+	if len(c.leftovers) == 0 {
 		return
 	}
 
 	var confirmed retain.Successors
 
 	select {
-	case confirmed = <-w.successors:
+	case confirmed = <-c.successors:
 	default:
 		return
 	}
 
-	ids := slices.Sorted(maps.Keys(w.leftovers))
-	w.tasks.Go(func() { w.successors <- w.Retainer.Successors(ctx, ids) })
+	ids := slices.Sorted(maps.Keys(c.leftovers))
+	c.tasks.Go(func() { c.successors <- c.Retainer.Successors(ctx, ids) })
 
 	var jobs []job
 
@@ -175,16 +175,16 @@ func (w *Writer) sweepLeftovers(ctx context.Context) {
 
 	for _, id := range ids {
 		if confirmed[id].Lossy {
-			since[id] = w.currentAt(ctx, id)
+			since[id] = c.currentAt(ctx, id)
 		}
 	}
 
-	due, lossy := time.Since(w.former.since) >= leftoverAfter, 0
+	due, lossy := time.Since(c.former.since) >= leftoverAfter, 0
 
-	w.Cluster.Table(func(t *ownership.Table) {
+	c.Cluster.Table(func(t *ownership.Table) {
 		for _, id := range ids {
 			switch logged := retain.Logged(t, id); {
-			case t.At(id).Owner == w.Cluster.ID(), !logged.Admitted:
+			case t.At(id).Owner == c.Cluster.ID(), !logged.Admitted:
 				continue
 			case logged.Lossy && logged.Lacks(disposal.Copy{Since: since[id]}): // the copy gets retained, so it needs no confirmation
 				if !confirmed[id].Lossy || lossy == maxRetainedPerSweep {
@@ -205,5 +205,5 @@ func (w *Writer) sweepLeftovers(ctx context.Context) {
 
 	// A queued write may begin a new copy, so the deletions go first. A committed write has already removed its
 	// shard from leftovers.
-	w.prepend(jobs)
+	c.pending.prepend(jobs)
 }

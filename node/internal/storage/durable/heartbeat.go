@@ -15,7 +15,7 @@ import (
 )
 
 // A node keeps a shared store informed of what the next cluster must know before it takes that store over: that the node
-// runs, which cookies it accepts, and which major versions lack consent. See [Writer.checkVacant].
+// runs, which cookies it accepts, and which major versions lack consent. See [committer.checkVacant].
 
 // heartbeatKey holds the signature of an incarnation, followed by a counter until the incarnation has stopped.
 const heartbeatKey = "l"

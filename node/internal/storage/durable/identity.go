@@ -129,15 +129,15 @@ func (be *backend) servedWithoutStore(t *ownership.Table) (shards []segue.ShardI
 
 // checkUnread refuses a shared store that has a former cluster's processes in a shard which this cluster began without
 // it. The binding does not rule that out, because a node can bind the store before the shards are placed.
-func (w *Writer) checkUnread(ctx context.Context, t *ownership.Table) error {
+func (c *committer) checkUnread(ctx context.Context, t *ownership.Table) error {
 	if TokenGeneration(t) <= generationStride { // no cluster has used the store before
 		return nil
 	}
 
 	// With many shards or a distant store, the reads outlast one attempt. The next one continues them.
-	shards := slices.DeleteFunc(w.servedWithoutStore(t), func(id segue.ShardID) bool { return w.writable[id] })
+	shards := slices.DeleteFunc(c.servedWithoutStore(t), func(id segue.ShardID) bool { return c.writable[id] })
 	check := func(ctx context.Context, i int) (segue.ShardID, error) {
-		return shards[i], w.checkWritable(ctx, shards[i])
+		return shards[i], c.checkWritable(ctx, shards[i])
 	}
 
 	for shard, err := range bulk.Ahead(ctx, len(shards), concurrentReads, check) {
@@ -145,7 +145,7 @@ func (w *Writer) checkUnread(ctx context.Context, t *ownership.Table) error {
 			return err
 		}
 
-		w.writable[shard] = true
+		c.writable[shard] = true
 	}
 
 	return nil

@@ -16,12 +16,12 @@ import (
 
 // markPositions selects the jobs that store their position: for each shard, the last one that changes a process or
 // completes the copy.
-func (w *Writer) markPositions(group []job) {
-	if w.shared() {
+func (c *committer) markPositions(group []job) {
+	if c.shared() {
 		return
 	}
 
-	marked := make([]bool, w.binding.Shards)
+	marked := make([]bool, c.binding.Shards)
 
 	for i := range slices.Backward(group) {
 		j := &group[i]

@@ -32,11 +32,11 @@ func (be *backend) mirroredBefore(t *ownership.Table) map[segue.ShardID]segue.In
 }
 
 // surveyMirrored finds those of the formerly mirrored shards that are complete in this store.
-func (w *Writer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
-	w.former.mirrored = map[segue.ShardID]segue.Incarnation{}
+func (c *committer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
+	c.former.mirrored = map[segue.ShardID]segue.Incarnation{}
 
-	for id, inc := range w.mirroredBefore(t) {
-		marker, _, err := w.marker(ctx, id)
+	for id, inc := range c.mirroredBefore(t) {
+		marker, _, err := c.marker(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -44,8 +44,8 @@ func (w *Writer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
 		// A quorum recovery may have dropped the entry that ended the mirror.
 		unbroken := uint64(t.At(id).Epoch) > t.Base.Index
 
-		if marker == handoff.MarkerComplete && unbroken && slices.Contains(w.former.incarnations, inc) {
-			w.former.mirrored[id] = inc
+		if marker == handoff.MarkerComplete && unbroken && slices.Contains(c.former.incarnations, inc) {
+			c.former.mirrored[id] = inc
 		}
 	}
 
@@ -60,40 +60,40 @@ func (be *backend) mirrors(shard segue.ShardID, owner segue.Incarnation) bool {
 }
 
 // assess finds the standing of each copy that an embedded store can offer.
-func (w *Writer) assess(ctx context.Context, t *ownership.Table) error {
-	w.former.standings = map[segue.ShardID]coverage.Standing{}
+func (c *committer) assess(ctx context.Context, t *ownership.Table) error {
+	c.former.standings = map[segue.ShardID]coverage.Standing{}
 
-	writers := maps.Clone(w.former.mirrored)
-	maps.Copy(writers, w.former.shards)
+	writers := maps.Clone(c.former.mirrored)
+	maps.Copy(writers, c.former.shards)
 
 	for id, inc := range writers {
-		if w.shared() || t.Isolated(id) != nil {
+		if c.shared() || t.Isolated(id) != nil {
 			continue
 		}
 
-		position, err := w.lastWrite(ctx, id)
+		position, err := c.lastWrite(ctx, id)
 		if err != nil {
 			return err
 		}
 
-		_, unsynced, err := w.lookup(ctx, id, unsyncedKey)
+		_, unsynced, err := c.lookup(ctx, id, unsyncedKey)
 		if err != nil {
 			return err
 		}
 
-		intact, err := w.intact(ctx, inc, recordedPosition(t, inc))
+		intact, err := c.intact(ctx, inc, recordedPosition(t, inc))
 		if err != nil {
 			return err
 		}
 
-		if _, holed, err := w.marker(ctx, id); err != nil {
+		if _, holed, err := c.marker(ctx, id); err != nil {
 			return err
 		} else if holed { // any other copy is better
 			intact, position = false, coverage.Position{}
 		}
 
-		doubtful := unsynced || !intact || w.Policy.HasVolatile()
-		w.former.standings[id] = coverage.Standing{Position: position, Doubtful: doubtful, Lacking: !intact}
+		doubtful := unsynced || !intact || c.Policy.HasVolatile()
+		c.former.standings[id] = coverage.Standing{Position: position, Doubtful: doubtful, Lacking: !intact}
 	}
 
 	return nil

@@ -24,20 +24,20 @@ func Origin(t *ownership.Table) *admin.StoreOrigin {
 
 // followPlacement does the part of the store's verification that depends on the cluster's first owners. It runs before
 // each commit, until it has succeeded with all shards placed.
-func (w *Writer) followPlacement(ctx context.Context) (err error) {
-	if w.placed {
+func (c *committer) followPlacement(ctx context.Context) (err error) {
+	if c.placed {
 		return nil
 	}
 
-	t := w.table()
+	t := c.table()
 
-	if w.shared() {
-		err = w.checkUnread(ctx, t)
-	} else if len(w.servedWithoutStore(t)) > 0 { // until then, the cluster may yet begin on a shared store
-		err = w.recordOrigin(ctx, t)
+	if c.shared() {
+		err = c.checkUnread(ctx, t)
+	} else if len(c.servedWithoutStore(t)) > 0 { // until then, the cluster may yet begin on a shared store
+		err = c.recordOrigin(ctx, t)
 	}
 
-	w.placed = err == nil && !slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Owner.IsZero() })
+	c.placed = err == nil && !slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Owner.IsZero() })
 
 	return err
 }

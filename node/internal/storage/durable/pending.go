@@ -19,7 +19,7 @@ const (
 	deferFraction = 5       // async writes may wait for 1/deferFraction of their permitted lag, Policy.Bound
 )
 
-// pendingWrites is the queue between the goroutines that submit jobs and the one that commits them.
+// pendingWrites is the queue between the goroutines that submit jobs and the [committer].
 type pendingWrites struct {
 	*backend
 

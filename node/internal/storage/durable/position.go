@@ -156,43 +156,43 @@ func isMember(t *ownership.Table, inc segue.Incarnation) bool {
 
 // reached notes a finished commit, and writes its position to the data directory without a sync. Positions are
 // published only periodically, so after a crash the file usually has a newer one than the Raft log.
-func (w *Writer) reached(p position) {
-	w.position.Store(uint64(p))
+func (c *committer) reached(p position) {
+	c.position.Store(uint64(p))
 
-	if w.savedPosition == nil {
+	if c.savedPosition == nil {
 		return
 	}
 
-	id := w.Cluster.ID()
-	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(id[:], uint64(w.Cluster.Inc())), uint64(p))
-	_, _ = w.savedPosition.WriteAt(append(b, w.positionType()...), 0) // on failure, the published position still applies
+	id := c.Cluster.ID()
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(id[:], uint64(c.Cluster.Inc())), uint64(p))
+	_, _ = c.savedPosition.WriteAt(append(b, c.positionType()...), 0) // on failure, the published position still applies
 }
 
 // recordSavedPosition gives the cluster the position that the previous start left in the data
 // directory, and opens that file for this start.
-func (w *Writer) recordSavedPosition(ctx context.Context) error {
-	if w.DataDir == "" || w.savedPosition != nil {
+func (c *committer) recordSavedPosition(ctx context.Context) error {
+	if c.DataDir == "" || c.savedPosition != nil {
 		return nil
 	}
 
-	path, id := filepath.Join(w.DataDir, positionFile), w.Cluster.ID()
+	path, id := filepath.Join(c.DataDir, positionFile), c.Cluster.ID()
 	saved, _ := os.ReadFile(filepath.Clean(path)) // it is absent at the first start
 
 	if numbers, own := bytes.CutPrefix(saved, id[:]); own && len(numbers) == 16+len(sharedPosition) {
 		inc := segue.Incarnation(binary.BigEndian.Uint64(numbers))
 		p := notes.Position{Commit: binary.BigEndian.Uint64(numbers[8:]), Shared: string(numbers[16:]) == sharedPosition}
 
-		if err := notes.StorePosition.Of(inc).Set(ctx, w.Cluster, p); err != nil {
+		if err := notes.StorePosition.Of(inc).Set(ctx, c.Cluster, p); err != nil {
 			return err
 		}
 	}
 
 	file, err := os.OpenFile(filepath.Clean(path), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
-		w.Log.WarnContext(ctx, "failed to open the file for the store's position", "err", err)
+		c.Log.WarnContext(ctx, "failed to open the file for the store's position", "err", err)
 	}
 
-	w.savedPosition = file
+	c.savedPosition = file
 
 	return nil
 }

@@ -55,9 +55,9 @@ func (sc *scrubber) readRebuilding(ctx context.Context, read func() error) error
 }
 
 // rebuildIfDue reports whether it has rebuilt the store. It runs on the committing goroutine.
-func (w *Writer) rebuildIfDue(ctx context.Context) bool {
-	r := &w.rebuilds
-	if r.wanted.Load() <= r.done.Load() || w.file() == nil || time.Since(r.failed) < rebuildRetry {
+func (c *committer) rebuildIfDue(ctx context.Context) bool {
+	r := &c.scrub.rebuilds
+	if r.wanted.Load() <= r.done.Load() || c.file() == nil || time.Since(r.failed) < rebuildRetry {
 		return false
 	}
 
@@ -66,8 +66,8 @@ func (w *Writer) rebuildIfDue(ctx context.Context) bool {
 		marks  []store.Batch
 	)
 
-	err := w.attempt(ctx, 0, func(context.Context) error { // uses ctx, because a large file outlasts an attempt
-		return w.file().Rebuild(ctx, func(d *diskstore.Damage) []store.Batch {
+	err := c.attempt(ctx, 0, func(context.Context) error { // uses ctx, because a large file outlasts an attempt
+		return c.file().Rebuild(ctx, func(d *diskstore.Damage) []store.Batch {
 			damage, marks = *d, markHoles(d)
 
 			return marks
@@ -76,22 +76,22 @@ func (w *Writer) rebuildIfDue(ctx context.Context) bool {
 	if err != nil {
 		r.failed = time.Now()
 
-		w.Log.ErrorContext(ctx, "failed to rebuild the damaged store; retrying", "err", err)
+		c.Log.ErrorContext(ctx, "failed to rebuild the damaged store; retrying", "err", err)
 
 		return false
 	}
 
 	number := r.done.Add(1)
-	w.layouts.forgetIf(func(*layout) bool { return true })
-	logRebuild(ctx, w.Log, &damage)
-	w.Repaired(FromFile)
+	c.layouts.forgetIf(func(*layout) bool { return true })
+	logRebuild(ctx, c.Log, &damage)
+	c.Repaired(FromFile)
 
 	for _, b := range marks {
-		if uint32(b.Shard) < w.Cluster.Shards() {
+		if uint32(b.Shard) < c.Cluster.Shards() {
 			r.holed.Store(b.Shard, number)
-			w.suspect(b.Shard)
-		} else if b.Shard == metaShard && w.verified() {
-			w.enqueue(&job{enrols: true})
+			c.scrub.suspect(b.Shard)
+		} else if b.Shard == metaShard && c.verified() {
+			c.pending.enqueue(&job{enrols: true})
 		}
 	}
 

@@ -65,28 +65,28 @@ func (be *backend) checkOwner(ctx context.Context) error {
 
 // start verifies the store, binds it to the cluster, and finds what earlier incarnations of this node have left in
 // it. The table already shows that this incarnation has joined, so the earlier ones can gain no further shards.
-func (w *Writer) start(ctx context.Context) bool {
-	joined := w.table()
-	w.binding = store.Cluster{Name: joined.Cluster, ID: joined.ID, Shards: uint32(len(joined.Shards))}
-	w.newlyRewound(joined) // ignore rewinds from before this incarnation
+func (c *committer) start(ctx context.Context) bool {
+	joined := c.table()
+	c.binding = store.Cluster{Name: joined.Cluster, ID: joined.ID, Shards: uint32(len(joined.Shards))}
+	c.newlyRewound(joined) // ignore rewinds from before this incarnation
 
-	for w.recordSavedPosition(ctx) != nil {
+	for c.recordSavedPosition(ctx) != nil {
 		if !clock.Pause(ctx, maxRetry) {
 			return false
 		}
 	}
 
-	ok := w.retryStore(ctx, 0, func(ctx context.Context) error {
-		if err := w.enrol(ctx, joined); err != nil {
-			w.vacancy.interrupt(err)
+	ok := c.retryStore(ctx, 0, func(ctx context.Context) error {
+		if err := c.enrol(ctx, joined); err != nil {
+			c.vacancy.interrupt(err)
 
 			return err
 		}
 
-		return errors.Join(w.survey(ctx, joined), w.surveyMirrored(ctx, joined), w.assess(ctx, joined), w.inheritUnconsented(ctx))
-	}) && w.retryStore(ctx, 0, w.followPlacement)
+		return errors.Join(c.survey(ctx, joined), c.surveyMirrored(ctx, joined), c.assess(ctx, joined), c.inheritUnconsented(ctx))
+	}) && c.retryStore(ctx, 0, c.followPlacement)
 	if ok {
-		close(w.ready)
+		close(c.ready)
 	}
 
 	return ok
@@ -102,69 +102,69 @@ func (be *backend) verified() bool {
 }
 
 // enrol verifies that the store is the cluster's, and then registers this incarnation in it with its first write.
-func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
-	t := w.table()
+func (c *committer) enrol(ctx context.Context, joined *ownership.Table) error {
+	t := c.table()
 
-	adoptedBy, err := w.verify(ctx, t)
+	adoptedBy, err := c.verify(ctx, t)
 	if err != nil {
 		return err
 	}
 
 	storeOps := []store.Op{deleteHoled()}
 
-	if w.shared() {
-		generation, err := w.recordGeneration(ctx, t)
+	if c.shared() {
+		generation, err := c.recordGeneration(ctx, t)
 		if err != nil {
 			return err
 		}
 
-		w.adoptedAs, storeOps = adoptedBy, []store.Op{generation}
+		c.adoptedAs, storeOps = adoptedBy, []store.Op{generation}
 	}
 
-	if err := w.Store.Bind(ctx, w.binding); err != nil {
+	if err := c.Store.Bind(ctx, c.binding); err != nil {
 		return err
 	}
 
-	if err := w.dropStaleCoverage(ctx); err != nil {
+	if err := c.dropStaleCoverage(ctx); err != nil {
 		return err
 	}
 
-	registration, err := w.register(ctx, joined)
+	registration, err := c.register(ctx, joined)
 	if err != nil {
 		return err
 	}
 
-	expired, err := w.expiredPositions(ctx, t)
+	expired, err := c.expiredPositions(ctx, t)
 	if err != nil {
 		return err
 	}
 
-	w.enrolment = append([]store.Op{registration}, storeOps...)
+	c.enrolment = append([]store.Op{registration}, storeOps...)
 
-	if err := w.Store.Write(ctx, []store.Batch{w.enrolling(), expired, w.advance(1, true)}); err != nil {
+	if err := c.Store.Write(ctx, []store.Batch{c.enrolling(), expired, c.advance(1, true)}); err != nil {
 		return err
 	}
 
-	if adoptedBy == w.Cluster.Inc() && adopter(t) != adoptedBy {
-		if err := w.adopt(ctx, t); err != nil {
+	if adoptedBy == c.Cluster.Inc() && adopter(t) != adoptedBy {
+		if err := c.adopt(ctx, t); err != nil {
 			return err
 		}
 	}
 
-	w.reached(1)
+	c.reached(1)
 
-	if !w.shared() {
+	if !c.shared() {
 		return nil // see followPlacement
 	}
 
-	return w.recordOrigin(ctx, t)
+	return c.recordOrigin(ctx, t)
 }
 
 // enrolling returns the writes that register this incarnation in the store.
-func (w *Writer) enrolling() store.Batch {
-	b := store.Batch{Shard: metaShard, Ops: w.enrolment}
-	if w.shared() {
-		b.Ops = append(w.facts(), b.Ops...)
+func (c *committer) enrolling() store.Batch {
+	b := store.Batch{Shard: metaShard, Ops: c.enrolment}
+	if c.shared() {
+		b.Ops = append(c.facts(), b.Ops...)
 	}
 
 	return b
@@ -172,29 +172,29 @@ func (w *Writer) enrolling() store.Batch {
 
 // verify returns an error if the node must not use its store, and else the incarnation that adopted
 // it, if it is shared.
-func (w *Writer) verify(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
-	if !w.shared() {
-		return 0, cmp.Or(w.checkOwner(ctx), w.checkPresent(ctx, t))
+func (c *committer) verify(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
+	if !c.shared() {
+		return 0, cmp.Or(c.checkOwner(ctx), c.checkPresent(ctx, t))
 	}
 
-	adoptedBy, err := w.recognize(ctx, t)
+	adoptedBy, err := c.recognize(ctx, t)
 	if err != nil {
 		return 0, err
 	}
 
-	if err := w.checkCurrent(ctx, t); err != nil {
+	if err := c.checkCurrent(ctx, t); err != nil {
 		return 0, err
 	}
 
-	return adoptedBy, w.checkVacant(ctx)
+	return adoptedBy, c.checkVacant(ctx)
 }
 
 // register returns the change that adds this incarnation to those that have used the store. An incarnation that
 // ran without the store is not among them, so its shards are never resumed from the store's stale records.
-func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, error) {
-	key := nodeKey(w.Cluster.ID())
+func (c *committer) register(ctx context.Context, t *ownership.Table) (store.Op, error) {
+	key := nodeKey(c.Cluster.ID())
 
-	stored, lost, err := w.registration(ctx)
+	stored, lost, err := c.registration(ctx)
 	if err != nil {
 		return store.Op{}, err
 	}
@@ -204,23 +204,23 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, er
 		owners[s.OwnerInc] = true
 	}
 
-	for _, inc := range w.mirroredBefore(t) {
+	for _, inc := range c.mirroredBefore(t) {
 		owners[inc] = true
 	}
 
 	for id, s := range t.All() {
-		if lost && s.Owner == w.Cluster.ID() && w.Cluster.Lineage(id).Storage == ownership.StorageLocal &&
+		if lost && s.Owner == c.Cluster.ID() && c.Cluster.Lineage(id).Storage == ownership.StorageLocal &&
 			!bytes.Contains(stored, binary.BigEndian.AppendUint64(nil, uint64(s.OwnerInc))) {
 			stored = binary.BigEndian.AppendUint64(stored, uint64(s.OwnerInc)) // its position shows whether it has used this store
 		}
 	}
 
-	value := binary.BigEndian.AppendUint64(nil, uint64(w.Cluster.Inc()))
-	w.former = former{shards: map[segue.ShardID]segue.Incarnation{}, since: time.Now()}
+	value := binary.BigEndian.AppendUint64(nil, uint64(c.Cluster.Inc()))
+	c.former = former{shards: map[segue.ShardID]segue.Incarnation{}, since: time.Now()}
 
 	for ; len(stored) >= 8; stored = stored[8:] {
-		if inc := segue.Incarnation(binary.BigEndian.Uint64(stored)); owners[inc] && inc != w.Cluster.Inc() {
-			w.former.incarnations, value = append(w.former.incarnations, inc), append(value, stored[:8]...)
+		if inc := segue.Incarnation(binary.BigEndian.Uint64(stored)); owners[inc] && inc != c.Cluster.Inc() {
+			c.former.incarnations, value = append(c.former.incarnations, inc), append(value, stored[:8]...)
 		}
 	}
 
@@ -259,25 +259,25 @@ func (w *Writer) unregister(ctx context.Context) error {
 }
 
 // survey finds the shards that this node can resume, and the copies that it no longer needs.
-func (w *Writer) survey(ctx context.Context, t *ownership.Table) error {
+func (c *committer) survey(ctx context.Context, t *ownership.Table) error {
 	for id, s := range t.All() {
-		resumable := s.Owner == w.Cluster.ID() && slices.Contains(w.former.incarnations, s.OwnerInc)
+		resumable := s.Owner == c.Cluster.ID() && slices.Contains(c.former.incarnations, s.OwnerInc)
 
-		if !w.shared() {
-			held, complete, err := w.holds(ctx, t, id)
+		if !c.shared() {
+			held, complete, err := c.holds(ctx, t, id)
 			if err != nil {
 				return err
 			}
 
 			if held && t.Isolated(id) == nil {
-				w.leftovers[id] = true
+				c.leftovers[id] = true
 			}
 
 			resumable = resumable && complete
 		}
 
 		if resumable {
-			w.former.shards[id] = s.OwnerInc
+			c.former.shards[id] = s.OwnerInc
 		}
 	}
 
@@ -285,19 +285,19 @@ func (w *Writer) survey(ctx context.Context, t *ownership.Table) error {
 }
 
 // holds reports whether the embedded store has a copy of a shard, and whether it can be resumed.
-func (w *Writer) holds(ctx context.Context, t *ownership.Table, id segue.ShardID) (held, complete bool, err error) {
+func (c *committer) holds(ctx context.Context, t *ownership.Table, id segue.ShardID) (held, complete bool, err error) {
 	q := t.Isolated(id)
 	if q == nil {
-		marker, damaged, err := w.marker(ctx, id)
+		marker, damaged, err := c.marker(ctx, id)
 		if damaged {
-			w.suspect(id)
+			c.scrub.suspect(id)
 		}
 
 		return marker != handoff.MarkerAbsent, marker == handoff.MarkerComplete || damaged, err
 	}
 
 	addr, _ := segue.ParseAddress(q.Process) // the table has checked it
-	page, err := w.Store.Scan(ctx, q.Home, store.Query{Prefix: headKey(addr), Limit: 1, KeysOnly: true})
+	page, err := c.Store.Scan(ctx, q.Home, store.Query{Prefix: headKey(addr), Limit: 1, KeysOnly: true})
 
 	return len(page.Records) > 0, len(page.Records) > 0, err
 }

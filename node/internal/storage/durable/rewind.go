@@ -25,34 +25,34 @@ const (
 )
 
 // probe notices that a shared store has failed, was replaced or went back in time.
-func (w *Writer) probe(ctx context.Context) {
-	if !w.shared() {
+func (c *committer) probe(ctx context.Context) {
+	if !c.shared() {
 		return
 	}
 
-	w.retryStore(ctx, 0, func(ctx context.Context) error {
-		if err := w.checkBinding(ctx); err != nil || w.repairing {
+	c.retryStore(ctx, 0, func(ctx context.Context) error {
+		if err := c.checkBinding(ctx); err != nil || c.repairing {
 			return err
 		}
 
-		if err := w.followPlacement(ctx); err != nil {
+		if err := c.followPlacement(ctx); err != nil {
 			return err
 		}
 
-		stored, gap, err := w.storedPosition(ctx, w.Cluster.Inc())
-		if err != nil || (!gap && uint64(stored) >= w.position.Load()) {
+		stored, gap, err := c.storedPosition(ctx, c.Cluster.Inc())
+		if err != nil || (!gap && uint64(stored) >= c.position.Load()) {
 			return err
 		}
 
-		if _, err := w.recognize(ctx, w.table()); err != nil {
+		if _, err := c.recognize(ctx, c.table()); err != nil {
 			return err
 		}
 
-		w.repair(ctx, stored)
+		c.repair(ctx, stored)
 
 		return nil
 	})
-	w.followRewinds()
+	c.followRewinds()
 }
 
 // checkBinding returns an error if a newer cluster has taken over the store, or if the store is empty. The latter
@@ -69,47 +69,47 @@ func (be *backend) checkBinding(ctx context.Context) error {
 }
 
 // repair has the driver rewrite the shards that were written after a position.
-func (w *Writer) repair(ctx context.Context, stored position) {
+func (c *committer) repair(ctx context.Context, stored position) {
 	found := &notes.Rewind{Count: 1}
-	if last := w.lastRewind.Load(); last != nil {
+	if last := c.lastRewind.Load(); last != nil {
 		found.Count += last.Count
 	}
 
-	for shard, last := range w.written {
+	for shard, last := range c.written {
 		if last > stored {
 			found.Shards = append(found.Shards, shard)
-			w.rewrite(shard)
+			c.loader.rewrite(shard)
 		}
 	}
 
-	w.Log.ErrorContext(ctx, "the store went back in time; writing the state in memory again",
-		"store", w.location(), "commits", w.position.Load()-uint64(stored), "shards", len(found.Shards))
-	w.lastRewind.Store(found)
+	c.Log.ErrorContext(ctx, "the store went back in time; writing the state in memory again",
+		"store", c.location(), "commits", c.position.Load()-uint64(stored), "shards", len(found.Shards))
+	c.lastRewind.Store(found)
 
 	// Registering again resets the stored position, which erases the evidence of the rewind. That job is therefore
 	// queued behind the writes that mark the affected shards as incomplete.
-	w.repairing = true
-	w.enqueue(&job{enrols: true})
+	c.repairing = true
+	c.pending.enqueue(&job{enrols: true})
 }
 
 // followRewinds repairs the shards whose former owners have found their writes missing.
-func (w *Writer) followRewinds() {
+func (c *committer) followRewinds() {
 	var shards []segue.ShardID
 
-	w.Cluster.Table(func(t *ownership.Table) { shards = w.newlyRewound(t) })
+	c.Cluster.Table(func(t *ownership.Table) { shards = c.newlyRewound(t) })
 
 	for _, shard := range shards {
-		if uint32(shard) < w.binding.Shards+handoff.MaxQuarantined {
-			w.rewrite(shard)
+		if uint32(shard) < c.binding.Shards+handoff.MaxQuarantined {
+			c.loader.rewrite(shard)
 		}
 	}
 }
 
 // newlyRewound returns the shards that other nodes have reported as rewound since the last call.
-func (w *Writer) newlyRewound(t *ownership.Table) (shards []segue.ShardID) {
+func (c *committer) newlyRewound(t *ownership.Table) (shards []segue.ShardID) {
 	for author, r := range notes.StoreRewind.All(t) {
-		if author != w.Cluster.Inc() && r.Count > w.seenRewinds[author] {
-			w.seenRewinds[author] = r.Count
+		if author != c.Cluster.Inc() && r.Count > c.seenRewinds[author] {
+			c.seenRewinds[author] = r.Count
 			shards = append(shards, r.Shards...)
 		}
 	}

@@ -66,39 +66,39 @@ func (v *vacancy) interrupt(err error) {
 }
 
 // checkVacant returns an error while this cluster must not take a shared store over from another one.
-func (w *Writer) checkVacant(ctx context.Context) error {
-	bound, err := w.Store.Cluster(ctx)
-	if err != nil || bound.ID == w.binding.ID || bound.Name != w.binding.Name || bound.Shards != w.binding.Shards {
+func (c *committer) checkVacant(ctx context.Context) error {
+	bound, err := c.Store.Cluster(ctx)
+	if err != nil || bound.ID == c.binding.ID || bound.Name != c.binding.Name || bound.Shards != c.binding.Shards {
 		return err // the store is new or this cluster's, or Bind refuses it
 	}
 
-	incarnations, cookies, err := w.formerCluster(ctx, bound.ID)
+	incarnations, cookies, err := c.formerCluster(ctx, bound.ID)
 	if err != nil {
 		return err
 	}
 
-	own := w.Cluster.CookieIDs()
+	own := c.Cluster.CookieIDs()
 	if len(cookies) > 0 && !slices.ContainsFunc(own, func(id string) bool { return slices.Contains(cookies, id) }) {
 		return fmt.Errorf("%w: %s belongs to another installation, whose cookie has key %s, not %s; use a database of your own, "+
 			"or that cookie; for a copy or a lost cookie, see docs/reference/stores.md#a-new-cluster-on-a-used-database",
-			errWrongStore, w.location(), cookies[0], own[0])
+			errWrongStore, c.location(), cookies[0], own[0])
 	}
 
-	current, err := w.signsOf(ctx, bound.ID, incarnations)
+	current, err := c.signsOf(ctx, bound.ID, incarnations)
 	if err != nil {
 		return err
 	}
 
-	first := w.vacancy.last == nil
+	first := c.vacancy.last == nil
 
 	switch {
-	case w.vacancy.observe(current, time.Now()):
+	case c.vacancy.observe(current, time.Now()):
 		return nil
-	case w.vacancy.active:
+	case c.vacancy.active:
 		return fmt.Errorf("%w: %s is in use by another running cluster named %q; use a database of your own, "+
-			"or join that cluster with --join and an empty data directory", errWrongStore, w.location(), bound.Name)
+			"or join that cluster with --join and an empty data directory", errWrongStore, c.location(), bound.Name)
 	case first:
-		w.Log.InfoContext(ctx, "checking that the store's former cluster has ended", "store", w.location(), "wait", vacantAfter)
+		c.Log.InfoContext(ctx, "checking that the store's former cluster has ended", "store", c.location(), "wait", vacantAfter)
 	}
 
 	return errWatching
