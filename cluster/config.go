@@ -68,6 +68,8 @@ type Config struct {
 	// SharedDir is a directory that the nodes on this machine share even if their temporary
 	// directories are private. They use it to detect each other's death. Optional.
 	SharedDir string
+	// Zone and Machine name this node's failure domains. Nodes without a Machine are compared by their boot IDs. Optional.
+	Zone, Machine string
 	// Addrs holds the admin, gateway and ops addresses, which are advertised for display.
 	Addrs ownership.Addrs
 

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -18,6 +20,9 @@ const maxLeft = 64
 type introductions struct {
 	tell func(node segue.NodeID, said map[string][]byte)
 
+	// locations holds the zone and machine of each node. The map is replaced under mu, and never modified.
+	locations atomic.Pointer[map[segue.NodeID]ownership.Profile]
+
 	mu     sync.Mutex // guards the fields below, and calls of tell
 	starts map[segue.NodeID]uint64
 	older  map[segue.NodeID]uint64 // start tokens of the runs that were refused for their version of Segue
@@ -29,7 +34,28 @@ func newIntroductions(tell func(node segue.NodeID, said map[string][]byte)) *int
 		tell = func(segue.NodeID, map[string][]byte) {}
 	}
 
-	return &introductions{tell: tell, starts: map[segue.NodeID]uint64{}, older: map[segue.NodeID]uint64{}}
+	i := &introductions{tell: tell, starts: map[segue.NodeID]uint64{}, older: map[segue.NodeID]uint64{}}
+	i.locations.Store(&map[segue.NodeID]ownership.Profile{})
+
+	return i
+}
+
+// locate records the failure domains in a node's handshake entries, or with nil forgets them.
+func (i *introductions) locate(node segue.NodeID, said map[string][]byte) {
+	locations := maps.Clone(*i.locations.Load())
+	locations[node] = ownership.Profile{Zone: string(said[extZone]), Machine: string(said[extMachine])}
+
+	if said == nil {
+		delete(locations, node)
+	}
+
+	i.locations.Store(&locations)
+}
+
+// Located returns a view of t that tells which failure domains nodes share, on any node and before any profile is reported. A
+// node that has sent no handshake, or one of 0.7.0, is compared by its boot ID.
+func (c *Cluster) Located(t *ownership.Table) *ownership.Table {
+	return t.WithProfiles(*c.intros.locations.Load())
 }
 
 func (i *introductions) came(peer *transport.Intro) {
@@ -38,6 +64,7 @@ func (i *introductions) came(peer *transport.Intro) {
 
 	if !slices.Contains(i.left, peer.Start) {
 		i.starts[peer.Node] = peer.Start
+		i.locate(peer.Node, peer.Ext)
 		i.tell(peer.Node, peer.Ext)
 	}
 }
@@ -86,6 +113,7 @@ func (i *introductions) went(node segue.NodeID, start uint64) {
 
 	if i.starts[node] == start {
 		delete(i.starts, node)
+		i.locate(node, nil)
 		i.tell(node, nil)
 	}
 }

@@ -272,7 +272,7 @@ func (j *joiner) join(ctx context.Context) error {
 		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.store.Durable(),
 		Voters: uint8(j.cfg.Voters),
 	}
-	if j.c.locks.held() {
+	if j.cfg.Network == nil {
 		req.Host = deathwatch.BootID()
 	}
 

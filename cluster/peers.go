@@ -24,7 +24,13 @@ const extLog = "log"
 // Kept for 0.7.0: its leader keeps every member in Raft's configuration while one lacks this entry.
 const extObserver = "observer"
 
-// introduce adds extLog and extObserver to this node's handshake.
+// The handshake entries that name a node's failure domains. They are part of the wire format.
+const (
+	extZone    = "zone"
+	extMachine = "machine"
+)
+
+// introduce adds the cluster's own entries to this node's handshake.
 func (c *Cluster) introduce() error {
 	last, err := c.store.Last()
 	if err != nil {
@@ -38,7 +44,9 @@ func (c *Cluster) introduce() error {
 
 	ext[extLog] = binary.BigEndian.AppendUint64(nil, last)
 	ext[extObserver] = []byte{}
+	ext[extZone], ext[extMachine] = []byte(c.cfg.Zone), []byte(c.cfg.Machine)
 	c.cfg.Introduce = ext
+	c.intros.locate(c.id, ext)
 
 	id := c.store.Identity()
 	c.blank.Store(id.Incarnation == 0 && id.Cluster != [16]byte{})

@@ -68,6 +68,8 @@ func (n *Node) openCluster(shared *core.Config, stored *storage.Config) error {
 		Advertise:          n.cfg.Advertise,
 		AdvertiseDataPort:  n.cfg.AdvertiseDataPort,
 		SharedDir:          n.sharedDir(),
+		Zone:               n.cfg.Zone,
+		Machine:            n.cfg.Machine,
 		Addrs:              ownership.Addrs{Admin: addrOf(n.http.admin), Gateway: addrOf(n.http.gateway), Ops: addrOf(n.http.ops)},
 		Join:               n.cfg.Join,
 		Expect:             cmp.Or(n.cfg.Expect, n.cfg.FormAgain),
