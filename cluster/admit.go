@@ -86,12 +86,17 @@ func (a *admissions) begin(node segue.NodeID) {
 	a.began[node] = time.Now()
 }
 
-// within reports whether the admission of a node began within the given time.
-func (a *admissions) within(node segue.NodeID, span time.Duration) bool {
+// within returns the nodes whose admission began within the given time.
+func (a *admissions) within(span time.Duration) map[segue.NodeID]bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	return time.Since(a.began[node]) < span
+	nodes := map[segue.NodeID]bool{}
+	for node, at := range a.began {
+		nodes[node] = time.Since(at) < span
+	}
+
+	return nodes
 }
 
 // mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft's configuration,

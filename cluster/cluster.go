@@ -21,6 +21,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/precedence"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -50,6 +51,7 @@ type Cluster struct {
 	joiner    *joiner
 	profiles  profiles
 	lapse     lapse
+	verdicts  verdicts
 	absences  absences
 	disks     disks
 	yielder   *yielder
@@ -119,6 +121,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 
 	c.id, c.disks.store = c.store.Identity().Node, c.store
+	c.verdicts = verdicts{judge: fitness.NewJudge(c.id), suspects: make(chan ownership.Member, maxSuspects)}
 	c.remember()
 	c.loadCounts()
 

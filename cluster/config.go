@@ -128,12 +128,6 @@ type Config struct {
 	// Profile returns what the leader needs to know to place shards on this node. It is
 	// called before each lease renewal, and periodically on the leader. It must not block. Optional.
 	Profile func() ownership.Profile
-	// Blame asks other members whether a silent one is at fault, and returns nil if none confirms that. The leader then waits for one more
-	// lease before it suspends the member. Optional.
-	Blame func(ctx context.Context, node segue.NodeID, inc segue.Incarnation) error
-	// SuspectsOwnLinks reports whether this node reaches several others badly, while those reach each other. As the leader, it then
-	// waits for three leases instead of that one. It must not block. Optional.
-	SuspectsOwnLinks func() bool
 
 	// Kept returns an earlier incarnation of this node and the shards that it saved on disk. The leader gives this
 	// node those shards that have had no other owner since. Kept may block until ctx is done. Optional.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
@@ -64,6 +65,7 @@ type running struct {
 	host         *memnet.Host // nil on loopback
 	unresponsive atomic.Bool  // the node ignores requests from peers
 	leased       atomic.Int64 // how often Leased was called
+	witnessDelay atomic.Int64 // of each confirmation that a silent member is at fault
 	fatal        chan error
 	stop         context.CancelFunc
 	done         chan error
@@ -222,8 +224,25 @@ func (r *running) run(t *testing.T) {
 	r.stop = cancel
 
 	go func() { r.done <- r.Run(ctx) }()
+	go r.testify(ctx)
 
 	t.Cleanup(func() { r.crash(t) })
+}
+
+// testify stands in for the sampler of package node, with a witness that confirms the fault of every suspect.
+func (r *running) testify(ctx context.Context) {
+	for {
+		select {
+		case m := <-r.Suspects():
+			time.AfterFunc(time.Duration(r.witnessDelay.Load()), func() {
+				r.Judge(func(j *fitness.Judge, t *ownership.Table) {
+					_ = j.Heard(t, m.Node, m.Inc, []fitness.Hearing{{Testimony: &fitness.Testimony{}}})
+				})
+			})
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // crash stops a node without leaving, and waits for it to exit.

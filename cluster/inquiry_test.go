@@ -1,15 +1,13 @@
 package cluster_test
 
 import (
-	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 func TestSuspensionWaitsWhileTheLeaderMayBeAtFault(t *testing.T) {
@@ -17,35 +15,22 @@ func TestSuspensionWaitsWhileTheLeaderMayBeAtFault(t *testing.T) {
 
 	const lease = cluster.DefaultLease
 
-	confirmed := errors.New("a witness does not reach it either")
-
 	for name, c := range map[string]struct {
-		answer   error
-		delay    time.Duration // of each answer
-		badLinks bool
-		want     time.Duration // the silence before the suspension
+		delay time.Duration // of each confirmation
+		want  time.Duration // the silence before the suspension
 	}{
-		"a witness confirms the fault":          {answer: confirmed, want: lease},
-		"it does so despite the leader's links": {answer: confirmed, badLinks: true, want: lease},
-		"the first answer is late":              {answer: confirmed, delay: 5 * lease / 4, want: 3 * lease / 2},
-		"no witness confirms it":                {want: 2 * lease},
-		"the leader suspects its own links":     {badLinks: true, want: 4 * lease},
+		"a witness confirms the fault": {want: lease},
+		"the first answer is late":     {delay: 5 * lease / 4, want: 3 * lease / 2},
+		"no witness confirms it":       {delay: time.Hour, want: 2 * lease},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := cluster.Config{
-					Keys: keys(t), Lease: lease, FenceAfter: time.Hour, Voters: 3,
-					SuspectsOwnLinks: func() bool { return c.badLinks },
-					Blame: func(ctx context.Context, _ segue.NodeID, _ segue.Incarnation) error {
-						clock.Pause(ctx, c.delay)
-
-						return c.answer
-					},
-				}
+				cfg := cluster.Config{Keys: keys(t), Lease: lease, FenceAfter: time.Hour, Voters: 3}
 				nodes := simulated(t).voters(t, cfg, cfg, cfg)
 				leader, silent := nodes[0], nodes[2]
 
+				leader.witnessDelay.Store(int64(c.delay))
 				silent.crash(t)
 				crashed := time.Now()
 
@@ -57,4 +42,27 @@ func TestSuspensionWaitsWhileTheLeaderMayBeAtFault(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFollowerKnowsWhichNodesShareAMachine(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		k := keys(t)
+		nodes := simulated(t).voters(t,
+			cluster.Config{Keys: k, Zone: "1", Machine: "a"}, cluster.Config{Keys: k, Zone: "1", Machine: "a"}, cluster.Config{Keys: k, Zone: "1", Machine: "b"})
+		follower := nodes[1]
+
+		for other, want := range map[*running]ownership.Overlap{nodes[0]: ownership.SameMachine, nodes[2]: ownership.SameZone} {
+			if err := follower.Greet(t.Context(), other.ID()); err != nil {
+				t.Fatal(err)
+			}
+
+			follower.Judge(func(_ *fitness.Judge, table *ownership.Table) {
+				if got := table.Overlap(follower.ID(), other.ID()); got != want {
+					t.Errorf("overlap with %s = %d, want %d", other.name, got, want)
+				}
+			})
+		}
+	})
 }

@@ -84,7 +84,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer cancel()
 
 	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
-	w.confirmed, w.inquiries = member, newInquiries(ctx, c, &background)
+	w.confirmed = member
 	tick := time.NewTicker(dutyEvery)
 
 	defer tick.Stop()
@@ -164,7 +164,6 @@ type work struct {
 	forgot time.Time                  // the last check for dead members to remove
 	handed time.Time                  // the last attempt to transfer leadership
 
-	inquiries  *inquiries
 	declaredAt uint64 // the table's index when the failover times were last read
 
 	shedAt     time.Time // when nodes that are low on memory were last checked

@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -45,7 +46,7 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		}
 	}
 
-	if err != nil || heard > voters/2 || (2*heard == voters && w.hearsMostMembers(t)) {
+	if err != nil || heard > voters/2 || (2*heard == voters && w.hearsMostMachines(t)) {
 		return false
 	}
 
@@ -59,23 +60,25 @@ func (c *Cluster) explainsSilence(m *ownership.Member) bool {
 	return c.rejoins(m) || c.rejoinsSlowly(m) || c.profiles.of(m).Profile.Sick != ""
 }
 
-// hearsMostMembers breaks a tie of the voters. Otherwise a leader of two would hand over to the other if that were the sick one.
-func (w *work) hearsMostMembers(t *ownership.Table) bool {
-	members, heard := 0, 0
+// hearsMostMachines breaks a tie of the voters. Otherwise a leader of two would hand over to the other if that were the sick one.
+func (w *work) hearsMostMachines(t *ownership.Table) bool {
+	var members, heard []segue.NodeID
 
 	for id, m := range t.Members {
 		if m.Fenced {
 			continue
 		}
 
-		members++
+		members = append(members, id)
 
-		if id == w.c.id || w.c.leases.Leased(&m, w.c.leases.now()) {
-			heard++
+		if w.c.leases.Leased(&m, w.c.leases.now()) {
+			heard = append(heard, id)
 		}
 	}
 
-	return heard > members/2
+	t = w.c.Located(t)
+
+	return 1+len(fitness.Machines(t, w.c.id, heard)) > (1+len(fitness.Machines(t, w.c.id, members)))/2
 }
 
 // rejoinsSlowly reports whether gossip shows that a member has restarted, while slow disks make each request to join outlast a lease.
@@ -110,9 +113,17 @@ func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
 	c.handOver(ctx, heirs)
 }
 
-// heirs returns the other voters that are known to be healthy, or all others if this leader is partially partitioned.
+// heirs returns the other voters that are known to be healthy, or all others if this leader is partially partitioned. Those that share
+// the least with it come first.
 func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
-	return slices.DeleteFunc(voterIDs(c.raft), func(id segue.NodeID) bool {
+	voters := voterIDs(c.raft)
+
+	c.machine.View(func(t *ownership.Table) {
+		t = c.Located(t)
+		slices.SortStableFunc(voters, func(a, b segue.NodeID) int { return int(t.Overlap(c.id, a) - t.Overlap(c.id, b)) })
+	})
+
+	return slices.DeleteFunc(voters, func(id segue.NodeID) bool {
 		m := c.record(id)
 		reported := c.profiles.of(&m)
 

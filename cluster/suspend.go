@@ -22,7 +22,7 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 				cmds = append(cmds, readmit(t, &m))
 			}
 		case id == w.c.id:
-		case w.inquiries.doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
+		case w.c.doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
 		case w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
 			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})

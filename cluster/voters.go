@@ -10,23 +10,13 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
 const (
-	pollOften   = 50 * time.Millisecond  // poll interval while the configuration has to change
-	pollSeldom  = 250 * time.Millisecond // usual poll interval; at most half of voters.Config.MaxContact, or nodes seem out of contact
-	pollTimeout = 150 * time.Millisecond // limits one poll; three misses must expose a dead voter before Raft's leader lease ends
-	actTimeout  = 5 * time.Second        // limits one change of the configuration
-
-	replacementWait = 10 * time.Second // how long a leaving voter waits for its replacement to catch up
-
-	// A leader that has waited this long to leave, or whose links fail, accepts a slow successor, and gives each
-	// poll slowPollTimeout: a slow voter is better than none.
-	successorPatience = 2 * time.Second
-	slowPollTimeout   = time.Second
-	slowMisses        = 10 // polls that a node may miss while the leader's links fail
+	actTimeout = 5 * time.Second // limits one change of the configuration
 
 	pollSpare = 8  // nonvoters that are polled each time
 	pollAll   = 16 // one round in this many polls every server
@@ -34,12 +24,10 @@ const (
 
 // votersWork changes the set of voters, one step at a time, while this node leads.
 type votersWork struct {
-	c      *Cluster
-	config voters.Config
+	c *Cluster
 
 	progress map[segue.NodeID]voters.Progress
-	missing  map[segue.NodeID]bool // see [votersWork.markMissing]
-	links    map[segue.NodeID]link
+	verdicts map[segue.NodeID]fitness.Verdict
 	polls    int
 	changed  time.Time
 	advanced time.Time // time of the last successful change
@@ -47,18 +35,16 @@ type votersWork struct {
 }
 
 func newVotersWork(c *Cluster) *votersWork {
-	return &votersWork{
-		c: c, progress: map[segue.NodeID]voters.Progress{}, missing: map[segue.NodeID]bool{}, changed: time.Now(), advanced: time.Now(),
-	}
+	return &votersWork{c: c, changed: time.Now(), advanced: time.Now()}
 }
 
 // run polls the other nodes and changes the configuration as needed, until ctx is done.
 func (v *votersWork) run(ctx context.Context) {
 	for {
-		wait := pollSeldom
+		wait := voters.PollSeldom
 		if action, even, ok := v.next(ctx); ok && (even || action.Kind != voters.None) {
 			v.act(ctx, action)
-			wait = pollOften
+			wait = voters.PollOften
 		}
 
 		// Poll early only if no node is missing polls. A voter counts as unresponsive after a number of misses,
@@ -104,7 +90,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 
 	view := voters.View{
 		Now: time.Now(), Leader: v.c.id, Term: v.c.raft.Term(), ConfigIndex: index, Commit: v.c.raft.Progress().Commit,
-		Changed: v.changed, Leaving: v.c.leavers(),
+		Changed: v.changed, Leaving: v.c.leavers(), Verdicts: v.verdicts,
 	}
 
 	even = true
@@ -114,11 +100,11 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		even = even != s.Voter
 	}
 
-	timeout := v.thresholds(&view, even)
-	v.poll(ctx, v.due(&view), view.Commit, timeout)
+	polls := v.poll(ctx, &view, even)
 
-	timeout = v.thresholds(&view, even) // the polls may have changed them
-	view.Now, view.Progress = time.Now(), v.progress
+	v.c.Judge(func(j *fitness.Judge, t *ownership.Table) { v.verdicts = j.Polled(t, polls, even, time.Now()) })
+
+	view.Now, view.Progress, view.Verdicts = time.Now(), v.progress, v.verdicts
 
 	v.c.machine.View(func(t *ownership.Table) { view.Table = v.c.profiles.annotate(t.Clone()) })
 	v.adjustTime(ctx, &view)
@@ -128,19 +114,13 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	}
 
 	view.Wanted, view.Standbys = voters.Wanted(view.Table, v.c.cfg.GrowVoters), voters.Standbys
-	v.markMissing(ctx, &view, timeout, even)
+	view.Joining = v.c.admissions.within(fenceCommits * v.c.DiskAllowance())
 
-	action = v.config.Next(view)
-	if v.removesTooEarly(&view, action) {
-		action = voters.Action{Kind: voters.Wait, Reason: "a leaving voter misses polls, but still runs"}
-	}
+	return v.timing(&view).Next(view), even, true
+}
 
-	if _, member := view.Table.Members[action.Node]; !member && !v.c.votes(action.Node) &&
-		v.c.admissions.within(action.Node, fenceCommits*v.c.DiskAllowance()) {
-		action = voters.Action{}
-	}
-
-	return action, even, true
+func (v *votersWork) timing(view *voters.View) voters.Config {
+	return voters.Timing(view, v.c.cfg.stretch(fitness.PollTrip), v.c.DiskAllowance())
 }
 
 // adjustTime keeps the cluster's time at the median of the wall clocks that the polls have read.
@@ -198,32 +178,39 @@ func (v *votersWork) due(view *voters.View) (ids []segue.NodeID) {
 	if v.polls%pollAll != 1 {
 		v.c.machine.View(func(t *ownership.Table) {
 			view.Table, view.Progress = t, v.progress
-			ids = v.config.Poll(view, pollSpare)
+			ids = v.timing(view).Poll(view, pollSpare)
 		})
 	}
 
 	return ids
 }
 
-// poll asks nodes concurrently for their log progress.
-func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-
+// poll asks the nodes that are due for their log progress, concurrently, and returns the state of the polls of all servers.
+func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map[segue.NodeID]fitness.Poll {
 	var (
 		wg sync.WaitGroup
-		mu sync.Mutex // guards answers, slow and writes
+		mu sync.Mutex // guards answers, polls and writes
 	)
 
-	answers, slow := map[segue.NodeID]voters.Progress{}, map[segue.NodeID]bool{}
-	began := time.Now()
+	config, began := v.timing(view), time.Now()
+	answers, polls := map[segue.NodeID]voters.Progress{}, map[segue.NodeID]fitness.Poll{}
 	writes := map[segue.NodeID]int64{v.c.id: v.c.disks.reported()}
 
-	for _, id := range ids {
+	ctx, cancel := context.WithTimeout(ctx, config.PollTimeout)
+	defer cancel()
+
+	for _, id := range v.due(view) {
 		before := v.progress[id]
 
 		wg.Go(func() {
-			p := v.config.Unanswered(before)
+			var found fitness.Poll
+
+			// With an even number of voters, nothing may delay the next poll.
+			if v.verdicts[id] == fitness.Unreachable && before.Missed%fitness.MissesPerSearch == 0 && !even && v.c.votes(id) {
+				found.Gone = v.search(ctx, view, id)
+			}
+
+			p := config.Unanswered(before)
 
 			status, err := v.c.statusOf(ctx, id)
 			if err == nil && status.Node == id {
@@ -232,24 +219,36 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 					contact = time.Hour // the node has never heard from a leader
 				}
 
-				p = v.config.Answered(before, voters.Progress{
-					Heard: time.Now(), Commit: commit, Applied: status.Applied, Contact: contact, Term: status.Term,
+				p = config.Answered(before, voters.Progress{
+					Heard: time.Now(), Commit: view.Commit, Applied: status.Applied, Contact: contact, Term: status.Term,
 				})
+				found.Late = time.Since(began) > v.c.cfg.stretch(fitness.PollTrip)
 			}
 
 			mu.Lock()
 			defer mu.Unlock()
 
-			answers[id], slow[id] = p, err == nil && time.Since(began) > v.c.cfg.stretch(pollTimeout)
-			writes[id] = status.SlowestWrite
+			answers[id], polls[id], writes[id] = p, found, status.SlowestWrite
 		})
 	}
 
 	wg.Wait()
 	maps.Copy(v.progress, answers)
-	v.observeLinks(slow)
 	v.c.disks.polled.Store(&writes)
 	v.c.disks.slowest.Store(slices.Max(slices.Collect(maps.Values(writes))))
+
+	for id, progress := range v.progress {
+		p := polls[id]
+		p.Missed, p.Silent = progress.Missed, v.c.leases.SinceRenewal(new(v.c.record(id)), v.c.leases.now())
+
+		if asked, leaves := view.Leaving[id]; leaves {
+			p.Silent = min(p.Silent, time.Since(asked))
+		}
+
+		polls[id] = p
+	}
+
+	return polls
 }
 
 // act carries out one action.

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,9 +10,6 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
-
-// missesPerInquiry is the number of polls that a voter misses between two inquiries about it.
-const missesPerInquiry = 4
 
 // The bodies of opMissing. They are part of the wire format.
 type (
@@ -53,39 +49,12 @@ func missingFor(members []gossip.Member, node segue.NodeID, now time.Time) time.
 	return now.Sub(since)
 }
 
-// markMissing presents the voters that have been missing for FenceAfter as fenced, in the view's copy of the table.
+// search reports whether a responding node has missed a voter for FenceAfter.
 //
 // A fence must outwait leases, so each leader counts a node's silence from its own election. While the quorum depends on
 // a node in a crash loop, no leader lasts that long. Replacing a voter is safe at any time, so the silence that any node
 // has seen is enough for it.
-func (v *votersWork) markMissing(ctx context.Context, view *voters.View, timeout time.Duration, even bool) {
-	maps.DeleteFunc(v.missing, func(id segue.NodeID, _ bool) bool { return v.progress[id].Missed == 0 })
-
-	for _, s := range view.Servers {
-		m, member := view.Table.Members[s.ID]
-		missed := v.progress[s.ID].Missed
-
-		if !s.Voter || !member || m.Fenced || missed == 0 {
-			continue
-		}
-
-		// With an even number of voters, the next poll must not be delayed.
-		if !v.missing[s.ID] && !even && missed%missesPerInquiry == 0 {
-			v.missing[s.ID] = v.inquire(ctx, view, s.ID, timeout)
-		}
-
-		if v.missing[s.ID] {
-			m.Fenced, m.Durable = true, true // it may return with its log, even without a disk
-			view.Table.Members[s.ID] = m
-		}
-	}
-}
-
-// inquire reports whether a responding node has missed a voter for FenceAfter.
-func (v *votersWork) inquire(ctx context.Context, view *voters.View, voter segue.NodeID, timeout time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-
+func (v *votersWork) search(ctx context.Context, view *voters.View, voter segue.NodeID) bool {
 	var (
 		wg      sync.WaitGroup
 		missing atomic.Bool

@@ -19,7 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/core/metrics"
 	"github.com/segue-cluster/segue/node/internal/operate"
-	"github.com/segue-cluster/segue/node/internal/operate/slowness"
+	"github.com/segue-cluster/segue/node/internal/operate/sampler"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/release"
 	"github.com/segue-cluster/segue/node/internal/storage"
@@ -163,8 +163,8 @@ func syncOf(cfg *Config) func(context.Context) error {
 
 	switch network := cfg.Network.(type) {
 	case nil:
-		return slowness.SyncIn(cfg.DataDir)
-	case slowness.SimulatedDisk:
+		return sampler.SyncIn(cfg.DataDir)
+	case sampler.SimulatedDisk:
 		return network.Sync
 	}
 

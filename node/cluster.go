@@ -7,7 +7,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/net/transport"
@@ -117,10 +116,6 @@ func (n *Node) withCallbacks(c cluster.Config) cluster.Config {
 		return n.core.ServePeer(ctx, from, b)
 	}
 	c.Profile = func() ownership.Profile { return n.operate.Profile() }
-	c.Blame = func(ctx context.Context, node segue.NodeID, inc segue.Incarnation) error {
-		return n.operate.Plane.Witness.Blame(ctx, handoff.Peer{Node: node, Inc: inc})
-	}
-	c.SuspectsOwnLinks = func() bool { return n.operate.Plane.Witness.SuspectsOwnLinks() }
 	c.OnFatal = n.fatal
 	c.Introduced = func(id segue.NodeID, entries map[string][]byte) {
 		n.storage.Peers.Introduced(id, entries)

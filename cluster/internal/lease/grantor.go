@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
@@ -165,6 +166,18 @@ func (g *Grantor) RenewedSince(m *ownership.Member, at int64) bool {
 	defer g.mu.Unlock()
 
 	return g.renewedSince(m, at)
+}
+
+// SinceRenewal returns the time since a member's last renewal with this leader, or the longest duration if there was none.
+func (g *Grantor) SinceRenewal(m *ownership.Member, now int64) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if !g.renewedSince(m, math.MinInt64) {
+		return math.MaxInt64
+	}
+
+	return time.Duration(now - g.records[m.Node].heard)
 }
 
 func (g *Grantor) renewedSince(m *ownership.Member, at int64) bool {

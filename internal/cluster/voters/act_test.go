@@ -2,8 +2,10 @@ package voters_test
 
 import (
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
@@ -13,9 +15,19 @@ func (w *world) view() voters.View {
 
 	return voters.View{
 		Now: w.now, Leader: w.leader, Term: l.term, Servers: l.config(), ConfigIndex: l.configIndex(), Commit: l.commit,
-		Changed: w.changed, Table: w.table, Progress: w.progress, Leaving: w.leaving, Wanted: w.wanted,
+		Changed: w.changed, Table: w.table, Progress: w.progress, Verdicts: w.verdicts(), Leaving: w.leaving, Wanted: w.wanted,
 		Standbys: ownership.MaxMembers, // the properties require every member in the configuration
 	}
+}
+
+// verdicts judges the polls, in which a node that misses one has no other sign of life.
+func (w *world) verdicts() map[segue.NodeID]fitness.Verdict {
+	polls := map[segue.NodeID]fitness.Poll{}
+	for id, p := range w.progress {
+		polls[id] = fitness.Poll{Missed: p.Missed, Silent: time.Hour}
+	}
+
+	return fitness.NewJudge(w.leader).Polled(w.table, polls, false, w.now)
 }
 
 // step lets a tick pass, and the leader act.
@@ -40,7 +52,7 @@ func (w *world) step(pick func(n int) int) {
 
 	w.duties()
 
-	w.last = w.cfg.Next(w.view())
+	w.last = usual.Next(w.view())
 	if !w.last.Idle() {
 		w.trace = append(w.trace, w.last)
 		w.carryOut(w.last)

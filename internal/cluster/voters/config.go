@@ -1,77 +1,57 @@
 package voters
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 )
 
-// Config holds the thresholds for judging nodes. The zero Config has the defaults.
+// The intervals between the leader's polls.
+const (
+	PollOften  = 50 * time.Millisecond  // while the configuration has to change
+	PollSeldom = 250 * time.Millisecond // at most half of Config.MaxContact, or nodes seem out of contact
+)
+
+const (
+	maxLag = 64 // entries by which a node may lag and still follow the leader
+	// forgetAfter is the time without contact after which a voter that is not in the table counts as departed rather than joining.
+	forgetAfter = time.Minute
+
+	// A leader that has waited this long to leave, or whose links fail, accepts a slow successor, and gives each
+	// poll slowPoll: a slow voter is better than none.
+	successorPatience = 2 * time.Second
+	slowPoll          = time.Second
+)
+
+// Config holds the times within which nodes must follow the leader.
 type Config struct {
-	// MaxLag is the lag, in entries, at which a node no longer counts as following the leader.
-	// Default 64.
-	MaxLag uint64
+	// PollTimeout limits one poll.
+	PollTimeout time.Duration
 	// MaxContact is the time without contact, in either direction, at which a node no longer
-	// counts as following. Keep it below Raft's leader lease. Default 500 ms.
+	// counts as following. It is usually below Raft's leader lease.
 	MaxContact time.Duration
-	// MinStable is how long a node must have followed the leader continuously before it may vote. Default 1 s.
+	// MinStable is how long a node must have followed the leader continuously before it may vote.
 	MinStable time.Duration
-	// MaxMissed is the number of consecutive unanswered polls after which a voter counts as unresponsive. Default
-	// 3. With an even number of voters, that many polls must fit well within Raft's leader lease, so that the
-	// leader can remove an unresponsive voter before it has to step down. With the defaults, poll every 50 ms.
-	MaxMissed int
-	// Confirm is how long a voter may take to apply a new configuration before it counts as unresponsive. Default
-	// 200 ms.
+	// Confirm is how long a voter may take to apply a new configuration before it counts as unresponsive.
 	Confirm time.Duration
-	// Patience is how long a leaving voter waits for its replacement to catch up. Default 10
-	// s.
+	// Patience is how long a leaving voter waits for its replacement to catch up.
 	Patience time.Duration
-	// Forget is the time without contact after which a voter that is not in the table counts
-	// as departed rather than joining. Default 1 min.
-	Forget time.Duration
 }
 
-// Validate reports all problems of c.
-func (c Config) Validate() error {
-	var errs []error
+// Timing returns the times that suit a view. A poll usually takes at most trip, which is [fitness.PollTrip] unless the node stretches
+// Raft's timeouts, and slow disks add diskAllowance to a commit.
+func Timing(v *View, trip, diskAllowance time.Duration) Config {
+	stretch := func(d time.Duration) time.Duration { return d * trip / fitness.PollTrip }
 
-	for _, d := range []struct {
-		name  string
-		value time.Duration
-	}{
-		{"max contact", c.MaxContact},
-		{"min stable", c.MinStable},
-		{"confirm", c.Confirm},
-		{"patience", c.Patience},
-		{"forget", c.Forget},
-	} {
-		if d.value < 0 {
-			errs = append(errs, fmt.Errorf("%s %s is negative", d.name, d.value))
-		}
+	c := Config{PollTimeout: trip, MaxContact: stretch(2 * PollSeldom), MinStable: time.Second, Confirm: trip + stretch(PollOften)}
+
+	if asked := cmp.Or(v.Leaving[v.Leader], v.Now); v.Verdicts[v.Leader] == fitness.Slow || v.Now.Sub(asked) > successorPatience {
+		c = Config{PollTimeout: slowPoll, MaxContact: 3 * slowPoll, MinStable: PollOften, Confirm: 2 * slowPoll}
 	}
 
-	if c.MaxMissed < 0 {
-		errs = append(errs, fmt.Errorf("max missed %d is negative", c.MaxMissed))
-	}
-
-	return errors.Join(errs...)
-}
-
-func (c Config) filled() Config {
-	fill(&c.MaxLag, 64)
-	fill(&c.MaxContact, 500*time.Millisecond)
-	fill(&c.MinStable, time.Second)
-	fill(&c.MaxMissed, 3)
-	fill(&c.Confirm, 200*time.Millisecond)
-	fill(&c.Patience, 10*time.Second)
-	fill(&c.Forget, time.Minute)
+	c.Confirm += diskAllowance
+	c.Patience = 10*time.Second + 2*diskAllowance
 
 	return c
-}
-
-func fill[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
 }

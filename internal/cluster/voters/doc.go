@@ -1,5 +1,5 @@
 // Package voters chooses the Raft voters; services should not import it. It is a pure function from the
-// configuration, the ownership table and the leader's view of the nodes to the next single change.
+// configuration, the ownership table and the verdicts of package fitness to the next single change.
 //
 // Every member needs the log, because it routes by its own copy of the table. Only the voters and the best
 // candidates, at most [Standbys], are in the Raft configuration. A leaving voter
@@ -24,8 +24,11 @@
 //   - A release is provisional while it is on trial, and after it was rolled back or undone. Its
 //     nodes get a vote only if no other node can take it, and pass it to the fallback release as
 //     soon as that has a nonvoter. The voters never grow into a provisional majority.
+//   - No machine or zone gets a majority of the votes while a node elsewhere can vote. That precedes the
+//     preference for keepers, and for the fallback release while that keeps its majority.
 //   - If exactly half of an even number of voters stop responding, the leader removes one of
-//     them before its lease expires, which lowers the quorum by one.
+//     them before its lease expires, which lowers the quorum by one. It does not if its own half
+//     shares more, such as a machine. Leadership leaves such a half before a promotion creates it.
 //
 // A node asks to leave, and is replaced as a voter, only after it has handed off its shards. A
 // new node that crashes while shards move therefore does not affect Raft.
@@ -41,8 +44,7 @@
 // # Limitations
 //
 // With two voters, the leader's death stops the cluster until it returns, because it cannot be distinguished from
-// a partition. Voters are spread over failure domains only among equally suitable nodes: keepers that share a
-// machine do not lose their votes to hosts on other machines.
+// a partition.
 //
 // The number of voters is not lowered to keep a provisional release in the minority, because a sole voter
 // tolerates no failure. Once too few other nodes are left for a majority, the quorum depends on that release.

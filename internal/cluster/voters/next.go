@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 )
 
 // Next returns the next change of the Raft configuration. The leader calls it again after each change and each
@@ -16,7 +17,7 @@ func (c Config) Next(v View) Action {
 		return Action{}
 	}
 
-	k := c.filled().planner(&v)
+	k := c.planner(&v)
 
 	switch {
 	case k.leader.id != v.Leader || v.Leader.IsZero():
@@ -62,6 +63,11 @@ func (c Config) Next(v View) Action {
 func (k *planner) rescue() Action {
 	silent := with(k.voters, func(x *nodeState) bool { return x.silent })
 	if n := len(k.voters); n%2 == 1 || len(silent) != n/2 {
+		return Action{}
+	}
+
+	// If the responsive half shares more than the other, the fault is likelier its own, and it would keep the quorum to itself.
+	if k.crowdingOf(&k.leader, with(k.voters, func(x *nodeState) bool { return !x.silent })) > k.crowdingOf(&silent[0], silent) {
 		return Action{}
 	}
 
@@ -130,23 +136,15 @@ func (k *planner) replace(n, live int) Action {
 
 	leaving := removable(leaves)
 	if n > k.wanted && len(leaving) > 0 {
-		return act(Remove, &leaving[len(leaving)-1], "it is leaving and was replaced")
+		return act(Remove, worst(leaving), "it is leaving and was replaced")
 	}
 
 	if best := k.candidate(n, live); best != nil {
-		return act(Promote, best, fmt.Sprintf("%d voters are staying, want %d", len(k.staying()), k.wanted))
+		return k.promote(best, fmt.Sprintf("%d voters are staying, want %d", len(k.staying()), k.wanted))
 	}
 
-	if best := k.keeper(n, live); best != nil {
-		return act(Promote, best, "keepers are preferred as voters")
-	}
-
-	if best := k.trusted(n, live); best != nil {
-		return act(Promote, best, "a voter's release is on trial, was rolled back or was undone")
-	}
-
-	if best := k.spread(n, live); best != nil {
-		return act(Promote, best, "it spreads the voters over more failure domains")
+	if a := k.improve(n, live); a.Kind != None {
+		return a
 	}
 
 	return k.release(n, live, removable)
@@ -160,7 +158,7 @@ func (k *planner) release(n, live int, removable func(fate) []nodeState) Action 
 		return Action{}
 	}
 
-	x := &leaving[len(leaving)-1]
+	x := worst(leaving)
 	if asked := k.view.Leaving[x.id]; k.view.Now.Sub(asked) < k.cfg.Patience && len(k.staying()) < k.wanted && len(k.coming()) > 0 {
 		return wait(x.name() + " can leave once another node has caught up")
 	}
@@ -197,7 +195,10 @@ func (k *planner) candidate(n, live int) *nodeState {
 		}
 	}
 
-	if stay >= reach {
+	// A node that would expose the quorum waits for one that would not. That includes the leader's mate, if the leader's links fail.
+	if stay >= reach || slices.ContainsFunc(k.coming(), func(x nodeState) bool {
+		return x.exposure < ready[0].exposure && !x.member.Draining && !x.member.Suspended
+	}) {
 		return nil
 	}
 
@@ -213,25 +214,14 @@ func (k *planner) candidate(n, live int) *nodeState {
 	return &ready[0]
 }
 
-// keeper returns a keeper that should replace a host as a voter, or nil. This is not urgent, so it returns nil
-// unless all voters follow the leader.
-func (k *planner) keeper(n, live int) *nodeState {
-	ready := with(k.others, func(x *nodeState) bool { return x.ready && x.fate == stays && x.keeps() })
-	if !k.steady(n, live) || len(ready) == 0 || !slices.ContainsFunc(k.voters, hosts) {
-		return nil
-	}
-
-	return &ready[0]
+// heirs returns the voters that could take over the leadership, the best first.
+func (k *planner) heirs() []nodeState {
+	return with(k.voters, func(x *nodeState) bool { return x.fate == stays && x.near && x.id != k.leader.id })
 }
-
-// steady reports whether the number of voters is odd, and all of them stay and follow the leader.
-func (k *planner) steady(n, live int) bool { return n%2 == 1 && live == n && len(k.staying()) == n }
-
-func hosts(x nodeState) bool { return x.member.Hosting }
 
 // transfer hands leadership to a voter that stays.
 func (k *planner) transfer() Action {
-	heirs := with(k.voters, func(x *nodeState) bool { return x.fate == stays && x.near && x.id != k.leader.id })
+	heirs := k.heirs()
 	if len(heirs) == 0 {
 		return wait("the leader is leaving, and no remaining voter has caught up")
 	}
@@ -259,23 +249,21 @@ func (k *planner) shrink(n, live int) Action {
 		return wait("there are surplus voters, but they are needed for quorum")
 	}
 
-	reason := fmt.Sprintf("%d voters, want %d", n, reach)
-	if dead := with(surplus, func(x *nodeState) bool { return x.silent }); len(dead) > 0 {
-		return act(Remove, &dead[len(dead)-1], reason)
+	x := worst(surplus)
+	if why := k.displaces(*x, k.leader); why != "" && x.near && !x.member.Draining { // the leader is the surplus voter
+		return act(Transfer, &k.heirs()[0], why)
 	}
 
-	// If the leader is a host and all other voters are keepers, the leader is the surplus voter.
-	if heirs := with(surplus, func(x *nodeState) bool { return x.near && x.keeps() }); hosts(k.leader) && len(heirs) == len(stay)-1 {
-		return act(Transfer, &heirs[0], "keepers are preferred as voters")
+	return act(Remove, x, fmt.Sprintf("%d voters, want %d", n, reach))
+}
+
+// worst returns the last of some sorted nodes that is silent, or else the last one.
+func worst(nodeStates []nodeState) *nodeState {
+	if silent := with(nodeStates, func(x *nodeState) bool { return x.silent }); len(silent) > 0 {
+		nodeStates = silent
 	}
 
-	// The leader is also the surplus voter if it is the last provisional one.
-	established := with(surplus, func(x *nodeState) bool { return x.near && !x.provisional && !x.member.Draining })
-	if k.leader.provisional && len(established) == len(stay)-1 {
-		return act(Transfer, &established[0], "the leader's release is on trial, was rolled back or was undone")
-	}
-
-	return act(Remove, &surplus[len(surplus)-1], reason)
+	return &nodeStates[len(nodeStates)-1]
 }
 
 // staying returns the voters that stay.
@@ -285,7 +273,7 @@ func (k *planner) staying() []nodeState {
 
 // coming returns the nonvoters and new members that could become voters.
 func (k *planner) coming() []nodeState {
-	return append(with(k.others, func(x *nodeState) bool { return x.fate == stays && !x.silent }), k.newcomer...)
+	return append(with(k.others, func(x *nodeState) bool { return x.fate == stays && x.verdict < fitness.Unreachable }), k.newcomer...)
 }
 
 // canRemove reports whether x can be removed: a quorum of the other voters must be following the leader.

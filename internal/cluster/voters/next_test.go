@@ -9,11 +9,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
 var now = time.Unix(1_800_000_000, 0)
+
+var usual = voters.Timing(&voters.View{}, fitness.PollTrip, 0)
 
 func node(n byte) segue.NodeID { return segue.NodeID{n} }
 
@@ -32,6 +35,7 @@ func rest(t *testing.T) *voters.View {
 	v := &voters.View{
 		Now: now, Leader: node(1), Term: 3, ConfigIndex: 80, Commit: 100, Changed: now.Add(-time.Hour), Table: ownership.New(),
 		Progress: map[segue.NodeID]voters.Progress{}, Leaving: map[segue.NodeID]time.Time{}, Wanted: 3, Standbys: voters.Standbys,
+		Verdicts: map[segue.NodeID]fitness.Verdict{},
 	}
 	v.Table.Apply(1, ownership.Genesis{
 		Cluster: "donation", ID: ownership.ClusterID{7}, Generation: 1, Shards: 1, Hash: ownership.ShardHash, Expect: 3,
@@ -77,11 +81,15 @@ func leaveAmidDrains(v *voters.View) {
 	alter(v, 5, func(p *voters.Progress) { p.Stable = now })
 }
 
-// alter changes the progress of a node.
+// alter changes the progress of a node. One that has missed three polls is unreachable.
 func alter(v *voters.View, n byte, f func(p *voters.Progress)) {
 	p := v.Progress[node(n)]
 	f(&p)
 	v.Progress[node(n)] = p
+
+	if p.Missed >= 3 {
+		v.Verdicts[node(n)] = fitness.Unreachable
+	}
 }
 
 func miss(n int) func(*voters.Progress) {
@@ -224,6 +232,26 @@ func TestNext(t *testing.T) {
 			alter(v, 3, miss(3))
 		}, voters.Remove, 3, "has not returned"},
 
+		{"a leaver and its replacements miss polls, but run", func(v *voters.View) {
+			v.Leaving[node(3)] = now
+
+			for n := range byte(3) {
+				alter(v, n+3, miss(3))
+				v.Verdicts[node(n+3)] = fitness.Unresponsive
+			}
+		}, voters.Wait, 0, "n3 can leave once another node has caught up"},
+		{"a leaver misses polls, and its replacements are dead", func(v *voters.View) {
+			v.Leaving[node(3)] = now
+
+			for n := range byte(3) {
+				alter(v, n+3, miss(3))
+			}
+
+			v.Verdicts[node(3)] = fitness.Unresponsive
+		}, voters.Remove, 3, "has no replacement"},
+		{"a voter is lost", func(v *voters.View) { alter(v, 3, miss(9)); v.Verdicts[node(3)] = fitness.Lost }, voters.Promote, 4, ""},
+		{"a nonvoter is still joining", func(v *voters.View) { forget(v, 5); v.Joining = map[segue.NodeID]bool{node(5): true} }, voters.None, 0, ""},
+
 		{"a diskless voter died", func(v *voters.View) { join(v, 3, "1.0.0", false); fence(v, 3) }, voters.Remove, 3, "has not returned"},
 		{"a durable voter died", func(v *voters.View) { fence(v, 3); alter(v, 3, miss(9)) }, voters.Promote, 4, ""},
 		{"a durable voter died and was replaced", func(v *voters.View) {
@@ -238,7 +266,7 @@ func TestNext(t *testing.T) {
 		{"a voter never joined", func(v *voters.View) { forget(v, 3); alter(v, 3, miss(99)) }, voters.None, 0, ""},
 		{"a voter left long ago", func(v *voters.View) {
 			forget(v, 3)
-			v.Progress[node(3)] = voters.Progress{Missed: 9999, Heard: now.Add(-2 * time.Minute)}
+			alter(v, 3, func(p *voters.Progress) { p.Missed, p.Heard = 9999, now.Add(-2*time.Minute) })
 		}, voters.Remove, 3, "has not returned"},
 
 		{"a promoted voter has not confirmed", func(v *voters.View) {
@@ -306,12 +334,12 @@ func TestNext(t *testing.T) {
 			v := rest(t)
 			tt.setup(v)
 
-			got := voters.Config{}.Next(*v)
+			got := usual.Next(*v)
 			if got.Kind != tt.want || tt.node != got.Node[0] || !strings.Contains(got.Reason, tt.says) {
 				t.Errorf("Next() = %s %v (%s), want %s of node %d that says %q", got.Kind, got.Node, got.Reason, tt.want, tt.node, tt.says)
 			}
 
-			if again := (voters.Config{}).Next(*v); again != got {
+			if again := usual.Next(*v); again != got {
 				t.Errorf("Next() once more = %+v, want %+v", again, got)
 			}
 		})
@@ -331,7 +359,7 @@ func TestAnswered(t *testing.T) {
 	}{
 		{"goes on", before, func(*voters.Progress) {}, before.Stable},
 		{"begins", voters.Progress{}, func(*voters.Progress) {}, later.Heard},
-		{"begins again after a miss", voters.Config{}.Unanswered(before), func(*voters.Progress) {}, later.Heard},
+		{"begins again after a miss", usual.Unanswered(before), func(*voters.Progress) {}, later.Heard},
 		{"begins again after a silence", before, func(p *voters.Progress) { p.Heard = before.Heard.Add(500 * time.Millisecond) }, before.Heard.Add(500 * time.Millisecond)},
 		{"begins again in another term", before, func(p *voters.Progress) { p.Term++ }, later.Heard},
 		{"63 entries behind", before, func(p *voters.Progress) { p.Commit = p.Applied + 63 }, before.Stable},
@@ -348,7 +376,7 @@ func TestAnswered(t *testing.T) {
 			want := answer
 			want.Stable, want.Missed = tt.want, 0
 
-			if diff := cmp.Diff(want, voters.Config{}.Answered(tt.before, answer)); diff != "" {
+			if diff := cmp.Diff(want, usual.Answered(tt.before, answer)); diff != "" {
 				t.Errorf("Answered() (-want +got):\n%s", diff)
 			}
 		})
@@ -359,7 +387,7 @@ func TestUnanswered(t *testing.T) {
 	want := good()
 	want.Missed, want.Stable = 2, time.Time{}
 
-	c := voters.Config{}
+	c := usual
 	if diff := cmp.Diff(want, c.Unanswered(c.Unanswered(good()))); diff != "" {
 		t.Errorf("Unanswered() twice (-want +got):\n%s", diff)
 	}
@@ -370,23 +398,6 @@ func TestWanted(t *testing.T) {
 		if got := voters.Wanted(&ownership.Table{Expect: uint8(expect)}, false); got != want {
 			t.Errorf("Wanted() of %d nodes = %d, want %d", expect, got, want)
 		}
-	}
-}
-
-func TestValidate(t *testing.T) {
-	if err := (voters.Config{}).Validate(); err != nil {
-		t.Errorf("Validate() of the zero Config = %v", err)
-	}
-
-	bad := voters.Config{MaxContact: -1, MinStable: -1, MaxMissed: -1, Confirm: -1, Patience: -1, Forget: -1}
-
-	err := bad.Validate()
-	if err == nil {
-		t.Fatal("Validate() of negative limits = nil")
-	}
-
-	if got := strings.Count(err.Error(), "is negative"); got != 6 {
-		t.Errorf("Validate() = %v, names %d problems, want 6", err, got)
 	}
 }
 
@@ -414,7 +425,7 @@ func TestPoll(t *testing.T) {
 	v.Leaving[node(20)] = now
 
 	want := []segue.NodeID{node(2), node(3), node(6), node(7), node(8), node(20)}
-	if diff := cmp.Diff(want, voters.Config{}.Poll(v, 3)); diff != "" {
+	if diff := cmp.Diff(want, usual.Poll(v, 3)); diff != "" {
 		t.Errorf("Poll(3) (-want +got):\n%s", diff)
 	}
 }

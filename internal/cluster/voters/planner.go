@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -16,9 +17,9 @@ type fate uint8
 
 const (
 	stays  fate = iota + 1
-	leaves      // asked to leave, and still responds
-	absent      // fenced, but may come back with its log
-	gone        // is fenced and has no log on disk, has left, or stopped responding after it asked to leave
+	leaves      // asked to leave, and still runs
+	absent      // is fenced or lost, but may come back with its log, or is still joining
+	gone        // is fenced and has no log on disk, has left, or became unreachable after it asked to leave
 )
 
 // nodeState is the state of one node as a current or potential voter.
@@ -36,7 +37,10 @@ type nodeState struct {
 
 	provisional bool // the quorum should not depend on its release; see [fallback]
 
-	crowding int // sum of its failure-domain overlaps with the other remaining voters
+	verdict fitness.Verdict
+
+	exposure exposure
+	crowding ownership.Overlap // sum of its failure-domain overlaps with the other remaining voters
 }
 
 // planner holds the nodes of a [View], classified by role and sorted with the best voter first.
@@ -62,14 +66,10 @@ func (c Config) planner(v *View) *planner {
 	for _, s := range v.Servers {
 		known[s.ID] = true
 
-		switch x := k.nodeState(s); {
-		case x.voter && s.ID == v.Leader:
-			k.leader = x
-			k.voters = append(k.voters, x)
-		case x.voter:
-			k.voters = append(k.voters, x)
-		default:
-			k.others = append(k.others, x)
+		if s.Voter {
+			k.voters = append(k.voters, k.nodeState(s))
+		} else {
+			k.others = append(k.others, k.nodeState(s))
 		}
 	}
 
@@ -84,6 +84,10 @@ func (c Config) planner(v *View) *planner {
 		slices.SortFunc(nodeStates, k.compare)
 	}
 
+	if i := slices.IndexFunc(k.voters, func(x nodeState) bool { return x.id == v.Leader }); i >= 0 {
+		k.leader = k.voters[i]
+	}
+
 	return k
 }
 
@@ -91,7 +95,7 @@ func (k *planner) nodeState(s Server) nodeState {
 	v := k.view
 	cfg := k.cfg
 	p := k.view.Progress[s.ID]
-	x := nodeState{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID]}
+	x := nodeState{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID], verdict: v.Verdicts[s.ID]}
 	x.provisional = k.isProvisional(&x.member)
 
 	if s.ID == v.Leader {
@@ -105,7 +109,7 @@ func (k *planner) nodeState(s Server) nodeState {
 	late := behind && v.Now.Sub(v.Changed) > cfg.Confirm
 	follows := cfg.follows(p) && p.Missed == 0 && v.Now.Sub(p.Heard) < cfg.MaxContact
 
-	x.silent = p.Missed >= cfg.MaxMissed || p.Contact >= cfg.MaxContact || (late && s.Voter)
+	x.silent = x.verdict >= fitness.Unresponsive || p.Contact >= cfg.MaxContact || (late && s.Voter)
 	x.fate = k.fate(x)
 	x.live = follows && !behind && !x.member.Fenced
 	x.unsure = behind && !late && !x.silent
@@ -122,7 +126,7 @@ func (k *planner) fate(x nodeState) fate {
 	since := slices.MaxFunc([]time.Time{p.Heard, v.Changed, asked}, time.Time.Compare)
 
 	switch {
-	case leaving && (x.silent || x.member.Fenced):
+	case leaving && (x.verdict >= fitness.Unreachable || x.member.Fenced):
 		return gone
 	case leaving:
 		return leaves
@@ -130,11 +134,13 @@ func (k *planner) fate(x nodeState) fate {
 		return absent
 	case x.member.Fenced:
 		return gone
+	case known && x.verdict == fitness.Lost, !known && !x.voter && v.Joining[x.id]:
+		return absent
 	case known:
 		return stays
 	case !x.voter: // only members are added as nonvoters, so this node has left
 		return gone
-	case x.silent && v.Now.Sub(since) > k.cfg.Forget:
+	case x.silent && v.Now.Sub(since) > forgetAfter:
 		return gone
 	}
 
@@ -146,11 +152,12 @@ func (k *planner) compare(a, b nodeState) int {
 	return cmp.Or(k.compareFitness(a, b), cmp.Compare(a.crowding, b.crowding), slices.Compare(a.id[:], b.id[:]))
 }
 
-// compareFitness sorts the better voter first. In order of priority, it prefers a node that is not draining, is
-// not provisional, runs the release that will stay, is a keeper, and has its log on disk.
+// compareFitness sorts the better voter first. In order of priority, it prefers a node that is not draining, exposes the quorum
+// less, is not provisional, runs the release that will stay, is a keeper, and has its log on disk.
 func (k *planner) compareFitness(a, b nodeState) int {
 	return cmp.Or(
 		first(!a.member.Draining, !b.member.Draining),
+		cmp.Compare(a.exposure, b.exposure),
 		first(!a.provisional, !b.provisional),
 		first(k.onLastingRelease(a), k.onLastingRelease(b)),
 		first(!a.member.Hosting, !b.member.Hosting),

@@ -91,7 +91,6 @@ type world struct {
 	leader segue.NodeID
 	lost   time.Time // when there was a leader last
 
-	cfg    voters.Config
 	table  *ownership.Table
 	index  uint64 // of the table
 	wanted int
@@ -307,11 +306,11 @@ func (w *world) poll() {
 		switch {
 		case p == l:
 		case p.up:
-			w.progress[s.ID] = w.cfg.Answered(before, voters.Progress{
+			w.progress[s.ID] = usual.Answered(before, voters.Progress{
 				Heard: w.now, Commit: l.commit, Applied: p.applied, Contact: w.now.Sub(p.contact), Term: p.term,
 			})
 		default:
-			w.progress[s.ID] = w.cfg.Unanswered(before)
+			w.progress[s.ID] = usual.Unanswered(before)
 		}
 	}
 }

@@ -3,6 +3,9 @@ package voters_test
 import (
 	"slices"
 	"testing"
+	"time"
+
+	"pgregory.net/rapid"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -35,11 +38,7 @@ func TestVotersSpreadOverZones(t *testing.T) {
 				v.Leaving[node(tt.leaving)] = now
 			}
 
-			for range 4 {
-				if a := (voters.Config{}).Next(*v); !a.Idle() {
-					v.Servers[a.Node[0]-1].Voter = a.Kind == voters.Promote
-				}
-			}
+			converge(t, v)
 
 			var got []byte
 
@@ -49,9 +48,126 @@ func TestVotersSpreadOverZones(t *testing.T) {
 				}
 			}
 
-			if next := (voters.Config{}).Next(*v); !slices.Equal(got, tt.want) || next.Kind == voters.Promote {
+			if next := usual.Next(*v); !slices.Equal(got, tt.want) || next.Kind == voters.Promote {
 				t.Errorf("voters = %v, then %+v; want %v and no promotion", got, next, tt.want)
 			}
 		})
+	}
+}
+
+// layOut returns a cluster at rest with a node on each of some machines, of which the first three vote.
+func layOut(t *testing.T, machines string) *voters.View {
+	t.Helper()
+
+	v := rest(t)
+	v.Table.Profiles = map[segue.NodeID]ownership.Profile{}
+
+	for i, machine := range machines {
+		id := node(byte(i + 1))
+		v.Table.Profiles[id] = ownership.Profile{Machine: string(machine)}
+
+		if i >= len(v.Servers) {
+			join(v, id[0], "1.0.0", true)
+			v.Servers, v.Progress[id] = append(v.Servers, voters.Server{ID: id}), good()
+		}
+	}
+
+	return v
+}
+
+// fatalMachine returns a machine whose loss would end the quorum, also after a rescue, or "".
+func fatalMachine(v *voters.View) string {
+	votes, all := map[string]int{}, 0
+
+	for _, s := range v.Servers {
+		if s.Voter {
+			votes[v.Table.Profiles[s.ID].Machine]++
+			all++
+		}
+	}
+
+	for machine, n := range votes {
+		if 2*n > all || (2*n == all && machine == v.Table.Profiles[v.Leader].Machine) {
+			return machine
+		}
+	}
+
+	return ""
+}
+
+// Each of three machines runs an old and a new node. The old ones leave in any order, and the new ones catch up in any order.
+func TestNoStepOfADeployLetsOneMachineEndTheQuorum(t *testing.T) {
+	rapid.Check(t, func(t2 *rapid.T) {
+		v := layOut(t, "abcabc")
+		events := rapid.Permutation([]byte{1, 2, 3, 4, 5, 6}).Draw(t2, "events")
+
+		for n := byte(4); n <= 6; n++ {
+			join(v, n, "1.0.1", true)
+			alter(v, n, func(p *voters.Progress) { p.Stable = time.Time{} })
+		}
+
+		for range 100 {
+			a := usual.Next(*v)
+
+			switch i := slices.IndexFunc(v.Servers, func(s voters.Server) bool { return s.ID == a.Node }); {
+			case len(events) > 0 && (a.Idle() || rapid.Bool().Draw(t2, "event first")):
+				if n := events[0]; n <= 3 {
+					v.Leaving[node(n)] = now
+				} else {
+					v.Progress[node(n)] = good()
+				}
+
+				events = events[1:]
+			case a.Idle():
+				if len(v.Servers) != 3 || slices.ContainsFunc(v.Servers, func(s voters.Server) bool { return !s.Voter }) {
+					t2.Fatalf("the configuration ends as %v: %s", v.Servers, a.Reason)
+				}
+
+				return
+			case a.Kind == voters.Transfer:
+				v.Leader = a.Node
+			case a.Kind == voters.Remove && !v.Leaving[a.Node].IsZero():
+				v.Servers = slices.Delete(v.Servers, i, i+1)
+			default:
+				v.Servers[i].Voter = a.Kind == voters.Promote
+			}
+
+			if machine := fatalMachine(v); machine != "" {
+				t2.Fatalf("after %+v, the loss of machine %s ends the quorum of %v under %v", a, machine, v.Servers, v.Leader)
+			}
+		}
+
+		t2.Fatal("the voters keep changing")
+	})
+}
+
+func TestVotesSettleOnAnyLayout(t *testing.T) {
+	rapid.Check(t, func(t2 *rapid.T) {
+		machines := rapid.StringOfN(rapid.RuneFrom([]rune("abcd")), 5, 8, -1).Draw(t2, "machines")
+		v := layOut(t, machines)
+
+		for i := range machines {
+			join(v, byte(i+1), rapid.SampledFrom([]string{"1.0.0", "1.0.0", "keeper"}).Draw(t2, "release"), rapid.Bool().Draw(t2, "durable"))
+		}
+
+		converge(t, v)
+
+		if distinct := slices.Compact(slices.Sorted(slices.Values([]byte(machines)))); len(distinct) >= 3 && fatalMachine(v) != "" {
+			t2.Fatalf("machine %s has most of the votes in %v", fatalMachine(v), v.Servers)
+		}
+	})
+}
+
+func TestOnlyTheLessCrowdedHalfIsRescued(t *testing.T) {
+	for machines, want := range map[string]voters.Kind{"abcad": voters.Wait, "abbcd": voters.Remove, "abbad": voters.Remove, "aaaaa": voters.Remove} {
+		v := layOut(t, machines)
+		v.Servers[3].Voter = true
+
+		alter(v, 2, miss(3))
+		alter(v, 3, miss(3))
+
+		if a := usual.Next(*v); a.Kind != want {
+			t.Errorf("on machines %s, with the second and third voter unreachable: %+v, want %s", machines, a, want)
+		}
 	}
 }

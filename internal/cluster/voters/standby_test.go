@@ -30,7 +30,7 @@ func TestStandbys(t *testing.T) {
 		v.Standbys = 2
 		c.change(v)
 
-		if got := (voters.Config{}).Next(*v); got.Kind != c.kind || got.Node != node(c.node) {
+		if got := usual.Next(*v); got.Kind != c.kind || got.Node != node(c.node) {
 			t.Errorf("%s: Next = %+v, want %v of node %d", c.name, got, c.kind, c.node)
 		}
 	}

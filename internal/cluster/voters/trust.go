@@ -38,19 +38,6 @@ func (k *planner) isProvisional(m *ownership.Member) bool {
 	return tried || (own != admin.Approved && own != admin.Superseded)
 }
 
-// trusted returns a nonvoter of the fallback release that should replace a provisional voter, or nil. The
-// promotion leaves one voter too many, which [planner.shrink] removes.
-func (k *planner) trusted(n, live int) *nodeState {
-	ready := with(k.others, func(x *nodeState) bool {
-		return x.ready && x.fate == stays && !x.member.Draining && x.member.Release == k.fallback
-	})
-	if !k.steady(n, live) || len(ready) == 0 || !slices.ContainsFunc(k.voters, func(x nodeState) bool { return x.provisional }) {
-		return nil
-	}
-
-	return &ready[0]
-}
-
 // growthLimit returns the largest number of voters in which the provisional ones are a minority, given the
 // nonvoters that could be promoted. There is no limit if all are provisional.
 func (k *planner) growthLimit(ready []nodeState) int {

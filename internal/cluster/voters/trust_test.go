@@ -71,12 +71,14 @@ func TestVotesAvoidProvisionalReleases(t *testing.T) {
 func converge(t *testing.T, v *voters.View) {
 	t.Helper()
 
-	for range 10 {
-		switch a := (voters.Config{}).Next(*v); {
+	for range 30 {
+		switch a := usual.Next(*v); {
 		case a.Idle():
 			return
 		case a.Kind == voters.Transfer:
 			v.Leader = a.Node
+		case a.Kind == voters.Remove && !v.Leaving[a.Node].IsZero() && !v.Servers[a.Node[0]-1].Voter:
+			return
 		default:
 			v.Servers[a.Node[0]-1].Voter = a.Kind == voters.Promote
 		}
@@ -95,7 +97,7 @@ func TestSecondVoterIsTheSteadiestNode(t *testing.T) {
 
 	alter(v, 4, func(p *voters.Progress) { p.Stable = p.Stable.Add(-time.Minute) })
 
-	if a := (voters.Config{}).Next(*v); a.Kind != voters.Promote || a.Node != node(4) {
+	if a := usual.Next(*v); a.Kind != voters.Promote || a.Node != node(4) {
 		t.Errorf("action = %+v, want the promotion of node 4", a)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -35,6 +36,10 @@ type View struct {
 	// Progress holds the poll results of the other nodes in the configuration, including voters. A node that was
 	// not polled has no entry.
 	Progress map[segue.NodeID]Progress
+	// Verdicts says how well the leader reaches those nodes, and whether its own links are in doubt.
+	Verdicts map[segue.NodeID]fitness.Verdict
+	// Joining holds the nodes whose Join may be on its way into the table. They enter the configuration first.
+	Joining map[segue.NodeID]bool
 	// Leaving holds the nodes that asked to leave, with the time of their first request to this leader. Keep an
 	// entry until the node is gone from the table; otherwise [Config.Next] adds the node to the configuration
 	// again.
@@ -64,7 +69,7 @@ func Wanted(t *ownership.Table, grow bool) int {
 // candidates for promotion. All others need only occasional polls, to detect unresponsive
 // ones.
 func (c Config) Poll(v *View, spare int) []segue.NodeID {
-	k := c.filled().planner(v)
+	k := c.planner(v)
 	slices.SortStableFunc(k.others, func(a, b nodeState) int { return first(!a.silent, !b.silent) })
 
 	var ids []segue.NodeID
@@ -116,7 +121,6 @@ type Progress struct {
 // Answered returns a node's progress after a response. Missed and Stable are derived from the
 // previous progress.
 func (c Config) Answered(before, answer Progress) Progress {
-	c = c.filled()
 	answer.Missed, answer.Stable = 0, time.Time{}
 
 	if !c.follows(answer) {
@@ -139,12 +143,12 @@ func (c Config) Unanswered(before Progress) Progress {
 	return before
 }
 
-// follows reports whether the node was within MaxLag and MaxContact at its last answer.
+// follows reports whether the node was within maxLag and MaxContact at its last answer.
 func (c Config) follows(p Progress) bool {
 	lag := uint64(0)
 	if p.Commit > p.Applied {
 		lag = p.Commit - p.Applied
 	}
 
-	return !p.Heard.IsZero() && lag < c.MaxLag && p.Contact < c.MaxContact
+	return !p.Heard.IsZero() && lag < maxLag && p.Contact < c.MaxContact
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/text/remedy"
 	"github.com/segue-cluster/segue/node/internal/calls"
 	"github.com/segue-cluster/segue/node/internal/core"
@@ -19,10 +20,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/operate/forecast"
 	"github.com/segue-cluster/segue/node/internal/operate/health"
 	"github.com/segue-cluster/segue/node/internal/operate/rewrite"
+	"github.com/segue-cluster/segue/node/internal/operate/sampler"
 	"github.com/segue-cluster/segue/node/internal/operate/shutdown"
-	"github.com/segue-cluster/segue/node/internal/operate/slowness"
 	"github.com/segue-cluster/segue/node/internal/operate/unblock"
-	"github.com/segue-cluster/segue/node/internal/operate/witness"
 	"github.com/segue-cluster/segue/node/internal/process"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/statescan"
@@ -115,9 +115,9 @@ func New(cfg *Config, b Below) *Subsystem {
 	c.AddLoop(unblocker.Run)
 	c.AddLoop(s.Drainer.Declare)
 
-	s.API = newAPI(b, rewriter, unblocker, monitor, newSlowness(cfg, c))
+	s.Plane.Sampler = newSampler(cfg, b)
+	s.API = newAPI(b, rewriter, unblocker, monitor, s.Plane.Sampler)
 	s.API.Archive = s.Archive
-	s.Plane.Witness = newWitness(b, s.API.Slowness)
 	b.Release.Connect(s.API, unblocker.Explain, s.Health.FitForTrial)
 
 	api.OpLeave.HandleFrom(c.Mux, s.serveLeave)
@@ -296,25 +296,13 @@ func newMonitor(b Below, backups *backup.Service, rewriter *rewrite.Service, che
 	return monitor
 }
 
-func newSlowness(cfg *Config, c *core.Subsystem) *slowness.Monitor {
-	monitor := &slowness.Monitor{Cluster: c.Cluster, Peers: c.Peers, Processors: c.Memory.Processors, Zone: cfg.Zone, Sync: cfg.Sync}
-
-	slowness.OpReading.HandleFrom(c.Mux, monitor.Serve)
-	c.AddLoop(monitor.Run)
-
-	return monitor
-}
-
-func newWitness(b Below, slow *slowness.Monitor) *witness.Service {
+func newSampler(cfg *Config, b Below) *sampler.Sampler {
 	c := b.Core
-
-	service := &witness.Service{
-		Cluster: c.Cluster, Peers: c.Peers, Log: c.Log, Trips: func() map[segue.NodeID]time.Duration { return slow.Report().Trips },
-	}
+	service := &sampler.Sampler{Cluster: c.Cluster, Peers: c.Peers, Processors: c.Memory.Processors, Zone: cfg.Zone, Sync: cfg.Sync, Log: c.Log}
 
 	if w := b.Storage.Writer; w != nil && !w.Store.Shared() {
-		service.Store = func() witness.Condition {
-			condition := witness.Condition{Stores: true, StoreLag: w.Lag(), ReadLag: w.ReadLag(), LastCommit: w.LastCommit()}
+		service.Store = func() fitness.Condition {
+			condition := fitness.Condition{Stores: true, StoreLag: w.Lag(), ReadLag: w.ReadLag(), LastCommit: w.LastCommit()}
 			if err := errors.Join(w.Fault(), w.Reserve.AdmitShard()); err != nil {
 				condition.StoreFault = err.Error()
 			}
@@ -323,13 +311,14 @@ func newWitness(b Below, slow *slowness.Monitor) *witness.Service {
 		}
 	}
 
-	witness.OpTestify.Handle(c.Mux, service.Serve)
+	sampler.OpReading.HandleFrom(c.Mux, service.ServeReading)
+	sampler.OpTestify.HandleFrom(c.Mux, service.Testify)
 	c.AddLoop(service.Run)
 
 	return service
 }
 
-func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, monitor *health.Monitor, slow *slowness.Monitor) *api.Backend {
+func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, monitor *health.Monitor, slow *sampler.Sampler) *api.Backend {
 	c := b.Core
 
 	backend := &api.Backend{
@@ -353,7 +342,7 @@ func newAPI(b Below, rewriter *rewrite.Service, unblocker *unblock.Service, moni
 		Gates:     b.Release.Gates,
 		Hooks:     b.Release.Hooks,
 		Unblock:   unblocker,
-		Slowness:  slow,
+		Sampler:   slow,
 		Jobs:      c.Jobs,
 		Log:       c.Log,
 		DataDir:   c.DataDir,

@@ -19,7 +19,7 @@ func (s *Subsystem) Profile() ownership.Profile {
 	c.Readiness.Describe(&p)
 	s.below.Release.Approval.Describe(&p)
 	stored.Describe(&p)
-	s.Plane.Witness.Describe(&p)
+	s.Plane.Sampler.Describe(&p)
 
 	p.Zone = s.cfg.Zone
 	p.Machine = s.cfg.Machine
@@ -58,7 +58,7 @@ func (s *Subsystem) addGauges() {
 		Lifecycle: c.Lifecycle,
 		Watches:   s.below.Calls.Watches,
 		Plane:     s.Plane,
-		Slowness:  s.API.Slowness,
+		Sampler:   s.API.Sampler,
 		Log:       c.Log,
 		Profile:   s.Profile,
 		Withheld:  s.below.Release.Approval.Withheld,

@@ -20,7 +20,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
 	"github.com/segue-cluster/segue/node/internal/operate/archive"
-	"github.com/segue-cluster/segue/node/internal/operate/slowness"
+	"github.com/segue-cluster/segue/node/internal/operate/sampler"
 	"github.com/segue-cluster/segue/node/internal/operate/unblock"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/operator"
@@ -54,7 +54,7 @@ type Backend struct {
 	Hooks     *hooks.Service
 	Archive   *archive.Keeper
 	Unblock   *unblock.Service
-	Slowness  *slowness.Monitor
+	Sampler   *sampler.Sampler
 	Jobs      job.Runner
 	Log       *slog.Logger
 	DataDir   string

@@ -4,15 +4,15 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/text/phrase"
-	"github.com/segue-cluster/segue/node/internal/operate/outlier"
 )
 
 // reportSlowParts adds a reason to s for each slow processor, disk or link.
 func (b *Backend) reportSlowParts(s *admin.Status) {
-	for _, f := range b.Slowness.Report().Findings {
+	for _, f := range b.Sampler.Report().Findings {
 		text, next := b.describeSlow(f)
 		worsen(s, admin.Degraded, next, text)
 	}
@@ -20,9 +20,9 @@ func (b *Backend) reportSlowParts(s *admin.Status) {
 
 // flagSlow flags each live member that a finding singles out.
 func (b *Backend) flagSlow(members []membership.Member) []membership.Member {
-	for _, f := range b.Slowness.Report().Findings {
+	for _, f := range b.Sampler.Report().Findings {
 		i := slices.IndexFunc(members, func(m membership.Member) bool { return m.Node == f.Node && m.Status() == "alive" })
-		if i >= 0 && f.Part != outlier.Disks && f.Part != outlier.Link {
+		if i >= 0 && f.Part != fitness.Disks && f.Part != fitness.Link {
 			text, _ := b.describeSlow(f)
 			members[i].Flags = append(members[i].Flags, membership.Flag{Code: phrase.SlowFlag, Text: text})
 		}
@@ -31,7 +31,7 @@ func (b *Backend) flagSlow(members []membership.Member) []membership.Member {
 	return members
 }
 
-func (b *Backend) describeSlow(f outlier.Finding) (text, next string) {
+func (b *Backend) describeSlow(f fitness.Finding) (text, next string) {
 	var m ownership.Member
 
 	b.Cluster.Table(func(t *ownership.Table) { m = t.Members[f.Node] })

@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
 	"github.com/segue-cluster/segue/node/internal/operate/dataplane"
-	"github.com/segue-cluster/segue/node/internal/operate/slowness"
+	"github.com/segue-cluster/segue/node/internal/operate/sampler"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/process/turnstats"
 	"github.com/segue-cluster/segue/node/internal/process/unpark"
@@ -31,7 +31,7 @@ type Collector struct {
 	Lifecycle *lifecycle.State
 	Watches   *watch.Service
 	Plane     *dataplane.Plane
-	Slowness  *slowness.Monitor
+	Sampler   *sampler.Sampler
 	Log       *slog.Logger
 	Packed    func() uint64
 	Profile   func() ownership.Profile

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/segue-cluster/segue/node/internal/operate/outlier"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 )
 
 // collectSlowness sends this node's measurements, and the findings that concern it.
@@ -13,7 +13,7 @@ func (c *Collector) collectSlowness(ch chan<- prometheus.Metric) {
 	gauge := func(name, help string, v float64, labels ...string) {
 		c.send(ch, prometheus.GaugeValue, name, help, v, labels...)
 	}
-	report, processors := c.Slowness.Report(), c.Memory.Processors
+	report, processors := c.Sampler.Report(), c.Memory.Processors
 
 	gauge("segue_scheduler_delay_seconds", "Recent mean wait of a goroutine for a processor.", processors.Delay().Seconds())
 	gauge("segue_scheduler_backlog", "Turns and other tasks that wait for admission to the processors.", float64(processors.Waiting()))
@@ -26,13 +26,13 @@ func (c *Collector) collectSlowness(ch chan<- prometheus.Metric) {
 	trips, slow := map[string]time.Duration{}, map[[2]string]bool{}
 
 	for id, took := range report.Trips {
-		name := c.Slowness.Peers.NameOf(id)
+		name := c.Sampler.Peers.NameOf(id)
 		trips[name] = max(trips[name], took)
 	}
 
 	for _, f := range report.Findings {
-		if f.Node == c.Cluster.ID() || f.Part == outlier.Disks {
-			slow[[2]string{string(f.Part), c.Slowness.Peers.NameOf(f.Peer)}] = true
+		if f.Node == c.Cluster.ID() || f.Part == fitness.Disks {
+			slow[[2]string{string(f.Part), c.Sampler.Peers.NameOf(f.Peer)}] = true
 		}
 	}
 

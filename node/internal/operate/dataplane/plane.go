@@ -22,7 +22,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/core/kind"
 	"github.com/segue-cluster/segue/node/internal/core/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/core/memlimit"
-	"github.com/segue-cluster/segue/node/internal/operate/witness"
+	"github.com/segue-cluster/segue/node/internal/operate/sampler"
 	"github.com/segue-cluster/segue/node/internal/process/host"
 	"github.com/segue-cluster/segue/node/internal/storage/durable"
 	"github.com/segue-cluster/segue/node/internal/storage/persist"
@@ -41,7 +41,7 @@ type Plane struct {
 	Limits         func(kindName string) *handoff.Limits
 	Lifecycle      *lifecycle.State
 	Watches        *watch.Service
-	Witness        *witness.Service
+	Sampler        *sampler.Sampler
 	Log            *slog.Logger
 	HandoffTimeout time.Duration
 	LatencyBudget  time.Duration
@@ -79,7 +79,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 	self := handoff.Peer{Node: dp.Cluster.ID(), Inc: dp.Cluster.Inc()}
 	dp.Watches.Start()
 
-	arbiter := &control.Arbiter{Cluster: dp.Cluster, Log: dp.Log, Dropping: dp.Witness.Dropping}
+	arbiter := &control.Arbiter{Cluster: dp.Cluster, Log: dp.Log, Dropping: dp.Sampler.Dropping}
 
 	cfg := handoff.Config{
 		Self: self, Shards: dp.Cluster.Shards(), Host: dp.Host, Packer: dp.Host,
@@ -87,7 +87,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
 			return dp.Cluster.Dial(ctx, id, transport.Handoff)
 		},
-		Blame:      dp.Witness.Blame,
+		Blame:      dp.Sampler.Blame,
 		HasRoom:    dp.hasRoom,
 		Yielding:   dp.Cluster.Lapsing,
 		Moment:     dp.Lifecycle.Moment,

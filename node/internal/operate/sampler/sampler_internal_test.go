@@ -1,6 +1,7 @@
-package slowness
+package sampler
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -12,19 +13,26 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
-	"github.com/segue-cluster/segue/node/internal/operate/outlier"
 )
 
 func TestWireFormat(t *testing.T) {
 	t.Parallel()
 
-	wiretest.Message(t, "reading", &outlier.Reading{
-		Zone: "a", Delay: &outlier.Spread{Low: 1, High: 2}, Backlogged: true, Sync: &outlier.Spread{Low: 3, High: 4},
-		Trips: []outlier.Trip{{To: segue.NodeID{1}, Time: outlier.Spread{Low: 6, High: 7}, Best: 5}},
+	wiretest.Message(t, "reading", &fitness.Reading{
+		Zone: "a", Delay: &fitness.Spread{Low: 1, High: 2}, Backlogged: true, Sync: &fitness.Spread{Low: 3, High: 4},
+		Trips: []fitness.Trip{{To: segue.NodeID{1}, Time: fitness.Spread{Low: 6, High: 7}, Best: 5}},
 	})
-	wiretest.Message(t, "verdict", &Verdict{Findings: []outlier.Finding{
-		{Part: outlier.Link, Node: segue.NodeID{1}, Peer: segue.NodeID{2}, Time: 4, Usual: 3, Slow: 5, Measured: 6},
+	wiretest.Message(t, "question", &Question{Suspect: handoff.Peer{Node: segue.NodeID{1}, Inc: 2}})
+	wiretest.Message(t, "testimony", &fitness.Testimony{
+		Own: fitness.Condition{StoreFault: "full", StoreLag: 1, Sick: true, Stores: true, LastCommit: 4}, Inc: 3, Took: 2, Reached: true,
+	})
+	wiretest.Message(t, "verdict", &Verdict{Findings: []fitness.Finding{
+		{Part: fitness.Link, Node: segue.NodeID{1}, Peer: segue.NodeID{2}, Time: 4, Usual: 3, Slow: 5, Measured: 6},
 	}})
 }
 
@@ -107,5 +115,42 @@ func TestSyncWritesOneByteAndCreatesNoDirectory(t *testing.T) {
 
 	if err := SyncIn(filepath.Join(dir, "removed"))(t.Context()); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("in a removed directory: %v", err)
+	}
+}
+
+func TestExaminationWaitsForOneUsefulAnswer(t *testing.T) {
+	t.Parallel()
+
+	const quick = time.Millisecond
+
+	for name, c := range map[string]struct {
+		trip    time.Duration
+		reaches bool
+		want    time.Duration
+	}{
+		"a quick answer":                {quick, true, fitness.ExamSuffices},
+		"a late answer":                 {3 * time.Second, true, 3 * time.Second},
+		"the witness reaches no others": {quick, false, examTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+
+				hearRound(t.Context(), []ownership.Member{{Inc: 1}, {Inc: 2}}, func(ctx context.Context, witness, _ ownership.Member) fitness.Hearing {
+					if witness.Inc == 1 && clock.Pause(ctx, c.trip) {
+						return fitness.Hearing{Trip: c.trip, Testimony: &fitness.Testimony{Took: quick, Reached: c.reaches}}
+					}
+
+					clock.Pause(ctx, examTimeout)
+
+					return fitness.Hearing{Trip: time.Since(began)}
+				})
+
+				if took := time.Since(began); took != c.want {
+					t.Errorf("with one silent witness, the examination took %v, want %v", took, c.want)
+				}
+			})
+		})
 	}
 }

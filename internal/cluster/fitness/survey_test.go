@@ -1,13 +1,15 @@
-package outlier_test
+package fitness_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/node/internal/operate/outlier"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // A world describes nodes with the letters from a on. Times are in milliseconds, and 1 unless listed.
@@ -15,7 +17,7 @@ type world struct {
 	nodes              int
 	delay, sync, trips times
 	best               int    // the shortest round trip of every link
-	zones              string // one letter for each node
+	zones, machines    string // one letter for each node
 	backlogged, silent string
 	diskless           string
 	moving             bool
@@ -24,22 +26,22 @@ type world struct {
 // times holds one steady time, or two quartiles, by the nodes to which they apply. The key "" matches all.
 type times map[string][]int
 
-func (ts times) of(keys ...string) *outlier.Spread {
+func (ts times) of(keys ...string) *fitness.Spread {
 	for _, key := range append(keys, "") {
 		if ms := ts[key]; ms != nil {
-			return &outlier.Spread{Low: time.Duration(ms[0]) * time.Millisecond, High: time.Duration(ms[len(ms)-1]) * time.Millisecond}
+			return &fitness.Spread{Low: time.Duration(ms[0]) * time.Millisecond, High: time.Duration(ms[len(ms)-1]) * time.Millisecond}
 		}
 	}
 
-	return &outlier.Spread{Low: time.Millisecond, High: time.Millisecond}
+	return &fitness.Spread{Low: time.Millisecond, High: time.Millisecond}
 }
 
-func (w world) judge(previous []outlier.Finding) []outlier.Finding {
-	s := outlier.Survey{Readings: map[segue.NodeID]outlier.Reading{}, Moving: w.moving, Previous: previous}
+func (w world) judge(previous []fitness.Finding) []fitness.Finding {
+	s := fitness.Survey{Table: layout(cmp.Or(w.machines, "abcdefghijklmnop"[:w.nodes])), Readings: map[segue.NodeID]fitness.Reading{}, Moving: w.moving, Previous: previous}
 	names := strings.Split("abcdefghijklmnop"[:w.nodes], "")
 
 	for i, a := range names {
-		r := outlier.Reading{Delay: w.delay.of(a), Backlogged: strings.Contains(w.backlogged, a)}
+		r := fitness.Reading{Delay: w.delay.of(a), Backlogged: strings.Contains(w.backlogged, a)}
 		if !strings.Contains(w.diskless, a) {
 			r.Sync = w.sync.of(a)
 		}
@@ -51,7 +53,7 @@ func (w world) judge(previous []outlier.Finding) []outlier.Finding {
 		for _, b := range names {
 			if a != b {
 				best := time.Duration(w.best) * time.Millisecond
-				r.Trips = append(r.Trips, outlier.Trip{To: segue.NodeID{b[0]}, Time: *w.trips.of(a+b, b+a, a, b), Best: best})
+				r.Trips = append(r.Trips, fitness.Trip{To: segue.NodeID{b[0]}, Time: *w.trips.of(a+b, b+a, a, b), Best: best})
 			}
 		}
 
@@ -60,10 +62,30 @@ func (w world) judge(previous []outlier.Finding) []outlier.Finding {
 		}
 	}
 
-	return outlier.Judge(s)
+	return s.Findings()
 }
 
-func summary(findings []outlier.Finding) string {
+// layout returns a table whose members, from a on, run on the given machines.
+func layout(machines string) *ownership.Table {
+	t := &ownership.Table{Members: map[segue.NodeID]ownership.Member{}}
+	for i, machine := range machines {
+		id := segue.NodeID{'a' + byte(i)}
+		t.Members[id] = ownership.Member{Node: id, Host: string(machine)}
+	}
+
+	return t
+}
+
+func TestSlowMachineIsNotBlamedOnItsPeers(t *testing.T) {
+	t.Parallel()
+
+	w := world{nodes: 5, machines: "xxxyz", trips: times{"a": {400}, "b": {400}, "c": {400}, "ab": {1}, "ac": {1}, "bc": {1}}}
+	if got, want := summary(w.judge(nil)), "network a, network b, network c"; got != want {
+		t.Errorf("findings = %q, want %q", got, want)
+	}
+}
+
+func summary(findings []fitness.Finding) string {
 	var list []string
 	for _, f := range findings {
 		list = append(list, strings.TrimRight(fmt.Sprintf("%s %c%c", f.Part, f.Node[0], f.Peer[0]), "\x00"))
@@ -132,7 +154,7 @@ func TestJudge(t *testing.T) {
 func TestFindingsLastThroughADrainAndDoNotFlap(t *testing.T) {
 	t.Parallel()
 
-	var findings []outlier.Finding
+	var findings []fitness.Finding
 
 	for i, step := range []struct {
 		ms            int

@@ -1,4 +1,4 @@
-package outlier
+package fitness
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 const (
@@ -24,15 +25,16 @@ const (
 	tripFloor    = 100 * time.Millisecond
 )
 
-// A Survey is the input of [Judge].
+// A Survey holds the readings of the nodes.
 type Survey struct {
+	Table    *ownership.Table         // tells which nodes share a machine
 	Readings map[segue.NodeID]Reading // a node without one is neither named nor compared with
 	Previous []Finding
 	Moving   bool // shards have moved while the samples were taken
 }
 
-// Judge returns the slow parts, ordered by part and node.
-func Judge(s Survey) []Finding {
+// Findings returns the parts that are far slower than the others, ordered by part and node. They are only reported.
+func (s Survey) Findings() []Finding {
 	single, common := s.disks()
 	networks, links := s.network()
 

@@ -1,4 +1,4 @@
-package outlier
+package fitness
 
 import (
 	"bytes"
@@ -38,28 +38,33 @@ func (s Survey) links() map[pair]Trip {
 	return links
 }
 
-// A tally sums up the links of one node.
+// A tally lists the peers of one node by their links.
 type tally struct {
-	links  int
-	uneven int // links that are slow in at least a quarter of their samples
-	slow   []Finding
+	all    []segue.NodeID
+	uneven []segue.NodeID // slow in at least a quarter of their samples
+	slow   []segue.NodeID
+	found  []Finding // on the slow links
 }
-
-// most reports whether so many links point to the node rather than to its peers.
-func (t tally) most(count int) bool { return count >= 2 && 4*count >= 3*t.links }
 
 // network returns the nodes with mostly slow links, and the slow links between other nodes.
 func (s Survey) network() (nodes, links []Finding) {
 	tallies := s.tallies()
-	explains := func(node segue.NodeID) bool { return tallies[node].most(tallies[node].uneven) }
+
+	// So many machines point to the node rather than to its peers.
+	most := func(node segue.NodeID, peers []segue.NodeID) bool {
+		count := len(Machines(s.Table, node, peers))
+
+		return count >= 2 && 4*count >= 3*len(Machines(s.Table, node, tallies[node].all))
+	}
+	explains := func(node segue.NodeID) bool { return most(node, tallies[node].uneven) }
 
 	for node, t := range tallies {
-		if t.most(len(t.slow)) {
-			fastest := slices.MaxFunc(t.slow, slowestFirst)
+		if most(node, t.slow) {
+			fastest := slices.MaxFunc(t.found, slowestFirst)
 			nodes = append(nodes, Finding{Part: Network, Node: node, Time: fastest.Time, Usual: fastest.Usual})
 		}
 
-		for _, f := range t.slow {
+		for _, f := range t.found {
 			if f.Node == node && !explains(f.Node) && !explains(f.Peer) {
 				links = append(links, f)
 			}
@@ -92,16 +97,16 @@ func (s Survey) tallies() map[segue.NodeID]tally {
 
 		limit := s.limit(f, tripFloor)
 
-		for _, node := range ends {
-			t := tallies[node]
-			t.links++
+		for i, node := range ends {
+			t, peer := tallies[node], ends[1-i]
+			t.all = append(t.all, peer)
 
 			if trip.Time.High >= limit {
-				t.uneven++
+				t.uneven = append(t.uneven, peer)
 			}
 
 			if trip.Time.Low-a.queueing()-b.queueing() >= limit {
-				t.slow = append(t.slow, f)
+				t.slow, t.found = append(t.slow, peer), append(t.found, f)
 			}
 
 			tallies[node] = t

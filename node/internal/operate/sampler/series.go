@@ -1,10 +1,10 @@
-package slowness
+package sampler
 
 import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue/node/internal/operate/outlier"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 )
 
 const (
@@ -33,12 +33,12 @@ func (s *series[T]) quartiles(n int) (low, high T) {
 }
 
 // spreadOf returns nil until the window is full.
-func spreadOf(s series[time.Duration]) *outlier.Spread {
+func spreadOf(s series[time.Duration]) *fitness.Spread {
 	if len(s) < window {
 		return nil
 	}
 
 	low, high := s.quartiles(window)
 
-	return &outlier.Spread{Low: low, High: high}
+	return &fitness.Spread{Low: low, High: high}
 }

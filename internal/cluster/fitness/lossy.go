@@ -1,4 +1,4 @@
-package witness
+package fitness
 
 import (
 	"fmt"
@@ -33,16 +33,16 @@ type lateTrip struct {
 }
 
 // diagnose adds an examination, and returns why this node's links are lossy, or "".
-func (l *tripLog) diagnose(hearings []hearing, now time.Time) string {
+func (l *tripLog) diagnose(hearings []Hearing, now time.Time) string {
 	l.late = slices.DeleteFunc(l.late, func(t lateTrip) bool { return now.Sub(t.at) >= lossWindow })
 	before := len(l.late)
 
 	for _, h := range hearings {
-		if !h.answered() || h.trip*contrast > sickTrip {
-			l.late = append(l.late, lateTrip{at: now, witness: h.witness, slow: !h.timely()})
+		if !h.answered() || h.Trip > QuickTrip {
+			l.late = append(l.late, lateTrip{at: now, witness: h.Witness, slow: !h.timely()})
 		}
 
-		if h.connected() {
+		if h.Connected() {
 			l.connectedAt = now
 		} else if h.answered() {
 			l.troubledAt = now

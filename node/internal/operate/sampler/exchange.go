@@ -1,4 +1,4 @@
-package slowness
+package sampler
 
 import (
 	"bytes"
@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/node/internal/core/peer"
-	"github.com/segue-cluster/segue/node/internal/operate/outlier"
 )
 
 // maxNeighbors keeps the requests and the metrics of a cluster linear in its size.
@@ -19,27 +19,27 @@ const exchangeTimeout = interval * window / 2
 
 // A Verdict answers a reading. It is part of the wire format.
 type Verdict struct {
-	Findings []outlier.Finding `msgpack:"f"`
+	Findings []fitness.Finding `msgpack:"f"`
 }
 
-// OpReading is answered by [Monitor.Serve].
-const OpReading = peer.Op[outlier.Reading, Verdict](peer.MethodReading)
+// OpReading is answered by [Sampler.ServeReading].
+const OpReading = peer.Op[fitness.Reading, Verdict](peer.MethodReading)
 
-// Serve records the reading of a peer, and returns this node's findings.
-func (m *Monitor) Serve(_ context.Context, from segue.NodeID, r *outlier.Reading) (*Verdict, error) {
-	m.readings.Put(from, *r, exchangeTimeout)
+// ServeReading records the reading of a peer, and returns this node's findings.
+func (s *Sampler) ServeReading(_ context.Context, from segue.NodeID, r *fitness.Reading) (*Verdict, error) {
+	s.readings.Put(from, *r, exchangeTimeout)
 
-	return &Verdict{Findings: m.Report().Findings}, nil
+	return &Verdict{Findings: s.Report().Findings}, nil
 }
 
 // exchange sends this node's reading to a peer.
-func (m *Monitor) exchange(ctx context.Context, to segue.NodeID, r *outlier.Reading) error {
+func (s *Sampler) exchange(ctx context.Context, to segue.NodeID, r *fitness.Reading) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
-	v, err := OpReading.Ask(ctx, m.Peers, to, r)
+	v, err := OpReading.Ask(ctx, s.Peers, to, r)
 	if err == nil {
-		m.verdicts.Put(to, *v, exchangeTimeout)
+		s.verdicts.Put(to, *v, exchangeTimeout)
 	}
 
 	return err
