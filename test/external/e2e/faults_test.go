@@ -94,8 +94,10 @@ func newScene(ctx context.Context, t *testing.T) *scene {
 }
 
 // onNextHost places a node on the first unused host.
-func (s *scene) onNextHost(n *nodeSpec) {
-	h := s.w.hosts[len(s.nodes)]
+func (s *scene) onNextHost(n *nodeSpec) { s.onHost(n, s.w.hosts[len(s.nodes)]) }
+
+// onHost places a node on a host, as the first one there.
+func (s *scene) onHost(n *nodeSpec, h *host) {
 	n.Bind = h.addr.String() + gossipPort
 	n.Data = h.addr.String() + dataPort
 	n.Admin = "unix://" + filepath.Join(s.Dir, n.Name)

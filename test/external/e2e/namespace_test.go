@@ -19,7 +19,7 @@ import (
 const diskSize = "48m"
 
 // A host is a machine as far as a node can see: a network namespace with a
-// loopback interface and one that leads to a wire, and a disk of its own. It ends
+// loopback interface and one that leads to a wire, and a disk and a boot ID of its own. It ends
 // with the test process, and leaves nothing behind.
 type host struct {
 	addr netip.Addr
@@ -64,6 +64,10 @@ func (h *host) isolate() error {
 		return fmt.Errorf("mount a disk: %w", err)
 	}
 
+	if err := h.identify(); err != nil {
+		return fmt.Errorf("set a boot ID: %w", err)
+	}
+
 	var err, err2 error
 
 	h.net, err = os.Open("/proc/thread-self/ns/net")
@@ -71,6 +75,18 @@ func (h *host) isolate() error {
 
 	return errors.Join(err, err2, os.Mkdir(h.disk+"/tmp", 0o700), os.Mkdir(h.disk+"/data", 0o700))
 }
+
+// identify covers the kernel's boot ID in the host's mount namespace. All hosts would otherwise count as one machine.
+func (h *host) identify() error {
+	file := h.disk + "/boot_id"
+	if err := os.WriteFile(file, []byte(h.bootID()+"\n"), 0o600); err != nil {
+		return err
+	}
+
+	return unix.Mount(file, "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, "")
+}
+
+func (h *host) bootID() string { return fmt.Sprintf("00000000-0000-4000-8000-%012x", h.addr.AsSlice()) }
 
 // connect sets up the interfaces.
 func (h *host) connect() error {

@@ -14,21 +14,21 @@ import (
 	"github.com/segue-cluster/segue/internal/testkit/fleet/fleettest"
 )
 
-// TestMachineSlowsThenDies gives one of three production nodes a round trip of 1.2 s for five seconds, under writes, and then
-// destroys it with its disk. Nothing may be lost, and the mirrors must return without an operator.
+// TestMachineSlowsThenDies gives one of three machines with production nodes a round trip of 1.2 s for some seconds, under writes,
+// and then destroys it with its disk. Nothing may be lost, and the mirrors must return without an operator.
 func TestMachineSlowsThenDies(t *testing.T) {
 	for round, name := range []string{"leader", "follower"} {
-		t.Run(name, func(t *testing.T) { slowDownAndDie(fleettest.Context(t, 3*time.Minute), t, round) })
+		t.Run(name, func(t *testing.T) { slowDownAndDie(fleettest.Context(t, 3*time.Minute), t, round, false) })
+		t.Run(name+" and a second node", func(t *testing.T) { slowDownAndDie(fleettest.Context(t, 3*time.Minute), t, round, true) })
 	}
 }
 
-func slowDownAndDie(ctx context.Context, t *testing.T, round int) {
+func slowDownAndDie(ctx context.Context, t *testing.T, round int, shared bool) {
 	t.Helper()
 
 	const (
 		hosts  = 3
 		oneWay = 600 * time.Millisecond
-		sick   = 5 * time.Second
 	)
 
 	s := &scene{w: newWire(t, hosts), fixture: &fixture{t: t, shards: 4 * hosts}}
@@ -45,6 +45,12 @@ func slowDownAndDie(ctx context.Context, t *testing.T, round int) {
 	s.until(ctx, "every shard has a mirror", func() error { return s.mirrored(ctx) })
 
 	victim := s.pick(ctx, round)
+	doomed, sick := []*child{s.nodes[victim]}, 5*time.Second
+
+	if shared {
+		doomed, sick = append(doomed, s.addBeside(ctx, victim)), 7*time.Second
+	}
+
 	touches := func(p packet) bool { return p.from == victim || p.to == victim }
 
 	s.w.suffer(func(p packet) (bool, time.Duration) {
@@ -56,7 +62,10 @@ func slowDownAndDie(ctx context.Context, t *testing.T, round int) {
 	})
 	<-time.After(sick)
 	s.w.suffer(func(p packet) (bool, time.Duration) { return touches(p), 0 })
-	s.nodes[victim].kill()
+
+	for _, c := range doomed {
+		c.kill()
+	}
 
 	died, survivor := time.Now(), s.nodes[(victim+1)%hosts]
 
@@ -74,6 +83,28 @@ func slowDownAndDie(ctx context.Context, t *testing.T, round int) {
 	}
 
 	s.requireNoLoss(ctx, survivor)
+}
+
+// addBeside starts a second production node on a host. Only their boot ID tells the two that they share a machine.
+func (s *scene) addBeside(ctx context.Context, host int) *child {
+	s.t.Helper()
+
+	h := s.w.hosts[host]
+	s.place = func(n *nodeSpec) {
+		s.onHost(n, h)
+		n.Production, n.Mirrors = true, 1
+		n.Bind, n.Data = h.addr.String()+":8946", h.addr.String()+":8947"
+		n.Dir = h.disk + "/second"
+	}
+	s.add(nodeSpec{Release: oldRelease})
+	s.joined(ctx)
+
+	members, err := s.nodes[host].admin.Members(ctx)
+	if n := count(members, func(m admin.Member) bool { return m.Host == h.bootID() }); err != nil || n != 2 {
+		s.t.Fatalf("%d members have the boot ID of %s, want 2: %v", n, h.addr, err)
+	}
+
+	return s.nodes[len(s.nodes)-1]
 }
 
 // idleProcesses creates processes with one write each.
