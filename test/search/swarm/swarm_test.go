@@ -3,6 +3,10 @@
 // Raft and memberlist draw from the global source, which must start alike in every run.
 //go:debug randautoseed=0
 
+// X25519 alone is the cheapest key exchange. The default one would take a twentieth of the CPU time.
+//go:debug tlsmlkem=0
+//go:debug tlsdemote256ecc=0
+
 package swarm_test
 
 import (
