@@ -166,7 +166,7 @@ func (s *Store) hidden(e extent) []byte {
 	}
 
 	stored, err := s.readDevice(e)
-	if err != nil && !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ENODATA) {
+	if err != nil && !errors.Is(err, syscall.EIO) && !errors.Is(err, errMedium) {
 		return nil // the file was removed, or its file system has no direct I/O
 	}
 
