@@ -2,25 +2,17 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/cluster/placement"
-	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
-const (
-	relayEvery = time.Second // interval between reports of the checkpoints that gossip announced
-
-	reasonCheckpoint = "stopped with a checkpoint"
-)
+const relayEvery = time.Second // interval between reports of the checkpoints that gossip announced
 
 // An absence is what a leader has been told about an incarnation that is ending.
 type absence struct {
@@ -97,13 +89,6 @@ func (c *Cluster) relayCheckpoints(ctx context.Context) {
 	}
 }
 
-// record returns a node's entry in the table, the zero Member if it has none.
-func (c *Cluster) record(node segue.NodeID) (m ownership.Member) {
-	c.machine.View(func(t *ownership.Table) { m = t.Members[node] })
-
-	return m
-}
-
 // reportCheckpoint tells the leader that incarnation b.Inc has written a checkpoint. The field b.Start is that
 // node's latest start token, as far as this node knows.
 func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *nodeBody) error {
@@ -114,168 +99,3 @@ func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *
 }
 
 var opCheckpointed = bareOp[nodeBody]{code: codeCheckpointed}
-
-// checkpointed handles opCheckpointed on the leader.
-func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
-	if err := c.confirmTable(ctx); err != nil {
-		return err
-	}
-
-	votes := c.votes(b.Node)
-
-	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
-		m := t.Members[b.Node]
-		if !t.Live(b.Node, b.Inc) || c.absences.of(&m).abandoned {
-			return nil
-		}
-
-		c.absences.update(t, b.Node, func(a *absence) { a.checkpointed = true })
-		cmds := succession.EndHandoffs(t, b.Node)
-
-		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
-		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
-		// suspended, or is in contact, may still be waiting for another node to take over its vote. And if no other host has a
-		// lease, all hosts may be stopping, and none could take over a shard.
-		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
-		resigning := votes && (!m.Suspended || c.leases.InContact(&m, c.cfg.Clock()))
-
-		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, c.evidence(t), b.Node, true) {
-			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
-		}
-
-		return cmds
-	})
-}
-
-// enact appends the commands that plan derives from the table, in order, and stops at the
-// first that is not applied. It runs on the leader.
-func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []ownership.Command) error {
-	var cmds []ownership.Command
-
-	c.machine.View(func(t *ownership.Table) { cmds = plan(t) })
-
-	for _, cmd := range cmds {
-		r, err := c.proposeAsLeader(ctx, cmd)
-		if err != nil {
-			return err
-		}
-
-		if err := r.Err(); err != nil && !notes.Carries(cmd) {
-			return fmt.Errorf("%s: %s: %w", cmd.Type(), err.Error(), segue.ErrRetry)
-		}
-	}
-
-	return nil
-}
-
-// await returns the commands that fence a member and reserve its shards for its return, and logs a warning if
-// there are any.
-func (c *Cluster) await(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
-	cmds := t.Await(m.Node, reason)
-	if len(cmds) > 0 {
-		c.logReservation(m, reason)
-	}
-
-	return cmds
-}
-
-func (c *Cluster) logReservation(m *ownership.Member, reason string) {
-	c.cfg.Logger.Warn("reserving the shards of a stopped node until it returns",
-		"node", m.Name, "incarnation", m.Inc, "because", reason, "next", ownership.AwaitAdvice(m.Node))
-}
-
-// rejoins reports whether a member's node has restarted and has asked to join within the last lease period.
-func (c *Cluster) rejoins(m *ownership.Member) bool {
-	return time.Since(c.absences.of(m).rejoining) < c.cfg.Lease
-}
-
-// freeName fences the member that holds the name that req asks for, and reserves its shards, if that incarnation
-// has evidently ended: its node is rejoining, or the requester has its address. Otherwise two nodes that restart
-// with each other's names would each wait for the other's name to become free.
-func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
-	holder := c.nameHolder(req)
-	if !holder.Durable || (c.leases.Leased(&holder, c.cfg.Clock()) && !c.absences.of(&holder).checkpointed) {
-		return nil
-	}
-
-	var displaced, early bool
-
-	c.machine.View(func(t *ownership.Table) {
-		ev := c.evidence(t)
-		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, ev, holder.Node)
-		early = succession.OwnerInDoubt(t, ev, holder.Node, ev.Members[holder.Node].Checkpointed)
-	})
-
-	// The previous holder of a reused address may still be running, with a lease from a former leader.
-	displaced = displaced && (c.absences.of(&holder).checkpointed || !c.leases.MayServe(&holder, c.cfg.Clock()))
-
-	if !displaced && !c.rejoins(&holder) {
-		return nil
-	}
-
-	if early {
-		return fmt.Errorf("checking whether the owners that %s mirrored are running: %w", holder.Name, segue.ErrRetry)
-	}
-
-	if !holder.Draining && !c.absences.of(&holder).checkpointed { // it has crashed
-		if err := notes.Reserving.Of(holder.Inc).Set(ctx, c, true); err != nil {
-			return err
-		}
-	}
-
-	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
-		if !t.Live(holder.Node, holder.Inc) {
-			return nil
-		}
-
-		c.absences.update(t, holder.Node, func(a *absence) { a.displaced = true })
-
-		return c.await(t, &holder, "another node took its name")
-	})
-}
-
-// prepareJoin removes the obstacles to a Join that earlier incarnations left. It runs on the leader.
-func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
-	if c.record(req.Node).Start == req.Start {
-		return nil // a repeated request
-	}
-
-	c.machine.View(func(t *ownership.Table) {
-		c.absences.update(t, req.Node, func(a *absence) { a.rejoining, a.displaced = time.Now(), true })
-	})
-
-	c.leaveMu.Lock()
-	delete(c.leaving, req.Node)
-	c.leaveMu.Unlock()
-
-	if err := c.prepareRestart(ctx, req); err != nil {
-		return err
-	}
-
-	if err := c.awaitOwners(ctx, req); err != nil {
-		return err
-	}
-
-	if err := c.awaitLearners(req); err != nil {
-		return err
-	}
-
-	return c.freeName(ctx, req)
-}
-
-// abandon records an operator's decision not to wait for a member. It runs on the leader.
-func (c *Cluster) abandon(ctx context.Context, m *ownership.Member) error {
-	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
-		if t.Members[m.Node].Inc != m.Inc {
-			return nil
-		}
-
-		c.absences.update(t, m.Node, func(a *absence) { a.abandoned = true })
-
-		if !t.Awaited(m.Node) {
-			return nil
-		}
-
-		return t.Abandon(m.Node, "")
-	})
-}

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
 var opJoin = op[ownership.Join, segue.Incarnation]{code: codeJoin}
@@ -159,21 +161,70 @@ func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
 	return holder
 }
 
-// joinCommits is the time that a joining node may take to catch up with the log, in commits.
-const joinCommits = 3
+// opClaim returns the release of a build, or "" if the leader first needs [claimBody].Former.
+var opClaim = op[claimBody, string]{code: codeClaim}
 
-var opJoining = bareOp[nodeBody]{code: codeJoining}
+// serveClaim handles opClaim on the leader.
+func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *claimBody) (*string, error) {
+	if !c.leadsWithLog() { // a table that lacks entries would show a name as free
+		return nil, segue.ErrNoLeader
+	}
 
-// serveJoining handles opJoining on the leader. A node whose disk is far slower than all others is suspended nonetheless, so that no
-// shard or mirror waits for it.
-func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody) error {
-	patience := c.cfg.Lease + joinCommits*allowanceFor(c.disks.slowestBesides(from))
+	needsFormer := false
 
 	c.machine.View(func(t *ownership.Table) {
-		if m := t.Members[from]; m.Start == b.Start {
-			c.leases.Hear(&m, patience, c.cfg.Clock())
+		needsFormer = q.Storage == ownership.StorageShared && !q.Read && builds.NeedsFormer(t)
+	})
+
+	if err := c.whyUnformed(); err != nil || needsFormer {
+		return new(""), err
+	}
+
+	release, err := c.recordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
+
+	return &release, err
+}
+
+// addToRaft adds a joining node to the configuration, unless it will be an observer.
+func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
+	if c.inRaft(node) {
+		return nil // saves a barrier; if the node's removal is in flight, it is added again as a member
+	}
+
+	return c.raft.AddStandby(ctx, node, voters.Standbys)
+}
+
+// olderMembers returns the members that [Cluster.olderPeers] shows to be running.
+func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) {
+	for _, peer := range c.olderPeers() {
+		if m := t.Members[peer.Node]; m.Start == peer.Start && !m.Fenced {
+			members = append(members, m)
+		}
+	}
+
+	return members
+}
+
+// hearOlderMembers keeps the leader from fencing an older host that still runs, because its memory may hold the only copy of a
+// shard. The host cannot renew its lease here, so it is suspended as in a partition, and gets no further shards or mirrors.
+func (c *Cluster) hearOlderMembers(t *ownership.Table) {
+	for _, m := range c.olderMembers(t) {
+		if m.Hosting { // Hear counts only from the revocation on, and the fence may be due at the same time
+			c.leases.RevokeToSuspend(&m, c.cfg.Clock())
+		}
+
+		c.leases.Hear(&m, 0, c.cfg.Clock())
+	}
+}
+
+// awaitOlderMembers refuses to admit a node while an older member runs. The node could not reach that member's shards, and
+// by turning ready would let an orchestrator stop it. It runs on the leader.
+func (c *Cluster) awaitOlderMembers() (wait error) {
+	c.machine.View(func(t *ownership.Table) {
+		if older := c.olderMembers(t); len(older) > 0 {
+			wait = fmt.Errorf("%w: %w", olderError(older[0].Name), segue.ErrRetry)
 		}
 	})
 
-	return nil
+	return wait
 }

@@ -31,9 +31,6 @@ const (
 	rewoundTimeout = 30 * time.Second // limits opRewound, which appends an entry for each shard
 )
 
-// errSuperseded keeps a node from joining until it has given up its branch.
-var errSuperseded = errors.New("the running cluster lacks committed entries of this node's Raft log; recording the loss")
-
 // rewoundBody is the request of opRewound. It is part of the wire format.
 type rewoundBody struct {
 	Start    uint64            `msgpack:"s"`

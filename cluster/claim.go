@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
@@ -24,55 +26,12 @@ func (e *RebuiltError) Error() string {
 	return "the cluster knows another build of this version, so this one is release " + e.Release
 }
 
-// opClaim returns the release of a build, or "" if the leader first needs [claimBody].Former.
-var opClaim = op[claimBody, string]{code: codeClaim}
-
 // A claimBody is part of the wire format.
 type claimBody struct {
 	Claim   builds.Claim      `msgpack:"c"`
 	Storage ownership.Storage `msgpack:"s"`
 	Read    bool              `msgpack:"r"` // the sender has read Former in its shared store
 	Former  []notes.Built     `msgpack:"f"`
-}
-
-// serveClaim handles opClaim on the leader.
-func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *claimBody) (*string, error) {
-	if !c.leadsWithLog() { // a table that lacks entries would show a name as free
-		return nil, segue.ErrNoLeader
-	}
-
-	needsFormer := false
-
-	c.machine.View(func(t *ownership.Table) {
-		needsFormer = q.Storage == ownership.StorageShared && !q.Read && builds.NeedsFormer(t)
-	})
-
-	if err := c.whyUnformed(); err != nil || needsFormer {
-		return new(""), err
-	}
-
-	release, err := c.recordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
-
-	return &release, err
-}
-
-// recordBuild returns the release of a build, once the log has recorded it.
-func (c *Cluster) recordBuild(ctx context.Context, claim builds.Claim, v builds.View) (release string, _ error) {
-	var (
-		stored notes.Note[[]notes.Built]
-		list   []notes.Built
-	)
-
-	v.Now = c.cfg.Time.Now()
-
-	c.machine.View(func(t *ownership.Table) {
-		stored, v.Table = notes.Builds.Read(t), t
-		release, list = v.Resolve(claim)
-	})
-
-	_, err := stored.Update(ctx, c, list)
-
-	return release, err
 }
 
 // claimName asks the leader whether the node's build may join under its name.
@@ -150,4 +109,43 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 	}
 
 	return nil
+}
+
+// checkVersions stands in for [Cluster.awaitOlderMembers] unless a node of this version leads. Gossip cannot tell whether an
+// older node is a member, so each one that runs keeps this node from joining or forming a cluster.
+func (j *joiner) checkVersions(ctx context.Context) error {
+	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
+		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.c.protocols.max
+	}) {
+		return nil
+	}
+
+	j.greetUnknownVersions(ctx)
+
+	older := j.c.olderPeers()
+	if i := slices.IndexFunc(older, inCluster); i >= 0 {
+		j.olderMember.Store(new(older[i].Name))
+	}
+
+	if len(older) > 0 {
+		return olderError(older[0].Name.String())
+	}
+
+	return nil
+}
+
+// greetUnknownVersions exchanges handshakes with the live peers whose gossip does not tell whether they are older.
+//
+// Kept for 0.7.0: see [protocolRange.excludes].
+func (j *joiner) greetUnknownVersions(ctx context.Context) {
+	var greeting sync.WaitGroup
+
+	for _, m := range j.gossip.Members() {
+		known := j.c.intros.start(m.Node) == m.Start || j.c.intros.refused(m.Node, m.Start)
+		if m.Status.Live() && m.Meta.ProtoMax == j.c.protocols.min && !known {
+			greeting.Go(func() { _ = j.c.Greet(ctx, m.Node) }) // the handshake records its outcome
+		}
+	}
+
+	greeting.Wait()
 }

@@ -538,3 +538,14 @@ func (c *Cluster) becomeMember(inc segue.Incarnation) error {
 
 	return nil
 }
+
+// LeasedAt is [Cluster.Leased] for a caller that has just read the clock.
+func (c *Cluster) LeasedAt(now int64) bool { return c.holder.Leased(now) }
+
+// DoubtfulAt reports whether this node has been out of contact with the leader for long enough
+// to have been fenced, with a 10% margin.
+func (c *Cluster) DoubtfulAt(now int64) bool { return c.holder.Doubtful(now) }
+
+// Outage returns the total time without a lease between this node's first and latest leases,
+// in nanoseconds.
+func (c *Cluster) Outage() int64 { return int64(c.holder.Outage()) }

@@ -297,3 +297,9 @@ func (c Config) withDefaults() Config {
 
 	return c
 }
+
+// stretch scales a Raft timeout by the ratio of FailoverAfter to Lease, limited to between 1 and 1.5. With a larger
+// factor, most elections would outlast the leases, and heartbeats would be too rare for voters with [MinFailoverAfter].
+func (c Config) stretch(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * min(max(float64(c.FailoverAfter)/float64(c.Lease), 1), 1.5))
+}

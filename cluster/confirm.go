@@ -87,3 +87,7 @@ func (c *Cluster) termOf(ctx context.Context, id segue.NodeID) uint64 {
 
 	return s.Term
 }
+
+// leadsWithLog reports whether this node leads and has applied the entries of all former leaders. Before that, a
+// restarted node's table and Raft configuration may lack any member.
+func (c *Cluster) leadsWithLog() bool { return c.raft.IsLeader() && c.leases.Leading() }

@@ -267,15 +267,6 @@ func (c *Cluster) setKeys(keys []*identity.Keys) error {
 	return nil
 }
 
-func gossipKeys(keys []*identity.Keys) [][]byte {
-	var list [][]byte
-	for _, k := range keys {
-		list = append(list, k.GossipKey())
-	}
-
-	return list
-}
-
 func find(keys []*identity.Keys, id string) *identity.Keys {
 	if i := slices.IndexFunc(keys, func(k *identity.Keys) bool { return k.ID() == id }); i >= 0 {
 		return keys[i]

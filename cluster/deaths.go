@@ -98,3 +98,12 @@ func (c *Cluster) recordDeath(_ context.Context, _ segue.NodeID, b *nodeBody) er
 
 	return c.leases.Certify(b.Node, b.Inc)
 }
+
+var opRestarted = op[nodeBody, struct{}]{code: codeRestarted}
+
+// recordRestart handles opRestarted on the leader.
+func (c *Cluster) recordRestart(_ context.Context, _ segue.NodeID, b *nodeBody) (*struct{}, error) {
+	c.leases.Superseded(b.Node, b.Inc)
+
+	return &struct{}{}, nil
+}

@@ -50,15 +50,6 @@ func allowanceFor(write time.Duration) time.Duration {
 // is done.
 func (c *Cluster) ProbeDisk(ctx context.Context) (time.Duration, error) { return c.store.Probe(ctx) }
 
-// withCommits returns a context for an operation that takes at most timeout on fast disks, and waits for a number of
-// commits in sequence.
-func (c *Cluster) withCommits(ctx context.Context, timeout time.Duration, commits int) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, timeout+time.Duration(commits)*c.DiskAllowance())
-}
-
-// electionLimit returns the time without a leader after which the quorum is presumably lost.
-func (c *Cluster) electionLimit() time.Duration { return leaderlessAfter + c.DiskAllowance() }
-
 // own returns the duration of this node's writes, including a pending one.
 func (d *disks) own() time.Duration { return max(d.store.WriteTime()) }
 

@@ -22,12 +22,6 @@ const declareEvery = 500 * time.Millisecond
 // for each of [ownership.MaxMembers] members, and a node on a shared store already uses both.
 const maxDeclarers = ownership.MaxMembers / 2
 
-// stretch scales a Raft timeout by the ratio of FailoverAfter to Lease, limited to between 1 and 1.5. With a larger
-// factor, most elections would outlast the leases, and heartbeats would be too rare for voters with [MinFailoverAfter].
-func (c Config) stretch(d time.Duration) time.Duration {
-	return time.Duration(float64(d) * min(max(float64(c.FailoverAfter)/float64(c.Lease), 1), 1.5))
-}
-
 // A declarer publishes this node's [Config].FailoverAfter in the note [notes.Failover].
 //
 // A leader that lacks the note waits for Config.Lease. A node therefore never lengthens its own lease, and it shortens the

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // Once the source of an open session is fenced or joins as a new incarnation, the table can give the shard only to
@@ -18,9 +19,6 @@ import (
 // allOpens is the full capacity of the semaphore [Cluster.opens]. Each Open command acquires 1, so acquiring
 // allOpens blocks them all.
 const allOpens = math.MaxInt64
-
-// fenceCommits is the usual number of commits that end an incarnation: a note or a barrier, aborts, and the command itself.
-const fenceCommits = 3
 
 // order waits until cmd may be appended. The caller calls done when it has the outcome.
 func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func(), err error) {
@@ -95,4 +93,48 @@ func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bo
 	}
 
 	return m, ends && !m.Fenced && stored
+}
+
+// enact appends the commands that plan derives from the table, in order, and stops at the
+// first that is not applied. It runs on the leader.
+func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []ownership.Command) error {
+	var cmds []ownership.Command
+
+	c.machine.View(func(t *ownership.Table) { cmds = plan(t) })
+
+	for _, cmd := range cmds {
+		r, err := c.proposeAsLeader(ctx, cmd)
+		if err != nil {
+			return err
+		}
+
+		if err := r.Err(); err != nil && !notes.Carries(cmd) {
+			return fmt.Errorf("%s: %s: %w", cmd.Type(), err.Error(), segue.ErrRetry)
+		}
+	}
+
+	return nil
+}
+
+// proposeAsLeader appends a command that depends on this leader's own observations. It never forwards the command,
+// because a later leader may know more.
+func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
+	entry, err := ownership.Encode(cmd, c.start, c.seq.Add(1))
+	if err != nil {
+		return ownership.Result{}, fmt.Errorf("propose: %w", err)
+	}
+
+	r, err := c.proposeHere(ctx, entry)
+	if err != nil {
+		return ownership.Result{}, fmt.Errorf("propose %s: %w", cmd.Type(), err)
+	}
+
+	return *r, nil
+}
+
+var opPropose = op[proposeBody, ownership.Result]{code: codePropose}
+
+// serveProposal handles opPropose on the leader.
+func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *proposeBody) (*ownership.Result, error) {
+	return c.proposeHere(ctx, b.Entry)
 }

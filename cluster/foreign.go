@@ -3,10 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 )
@@ -14,9 +12,6 @@ import (
 const (
 	foreignCheckEvery = time.Second
 	foreignLogEvery   = time.Minute
-
-	foreignRemedy = "clusters never merge: stop the nodes of the unwanted one (the one that refuses calls, if either does), " +
-		"and restart them with other data directories, with --join and without --expect; keep their directories, which may hold state"
 )
 
 // Conflict describes a second cluster with this one's name and cookie that any member has
@@ -63,19 +58,4 @@ func (c *Cluster) watchConditions(ctx context.Context) {
 			c.cfg.Logger.ErrorContext(ctx, "second cluster detected", "err", c.Conflict())
 		}
 	}
-}
-
-// oneCluster returns an error if the peers of a new node belong to different clusters.
-// Only an operator can tell which is the right one.
-func oneCluster(peers []gossip.Member) error {
-	first := slices.IndexFunc(peers, inCluster)
-
-	for _, m := range peers {
-		if inCluster(m) && m.Meta.Cluster != peers[first].Meta.Cluster {
-			return fmt.Errorf("the seeds lead to two clusters, those of %s and %s; %s: %w",
-				peers[first].Name, m.Name, foreignRemedy, segue.ErrWrongCluster)
-		}
-	}
-
-	return nil
 }

@@ -5,12 +5,16 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/precedence"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/placement"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 const (
@@ -99,4 +103,50 @@ func (c *Cluster) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct
 	first, err := c.firstGeneration(ctx)
 
 	return &generationBody{First: first}, err
+}
+
+// firstOwners returns the hosts that may receive the shards of a new cluster. They have its [firstStorage], because
+// other hosts would start stored processes empty. They also hold a lease, so their profiles are known: a shared store
+// must be verified as this cluster's, and no host may lack the store that it needs.
+func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
+	storage := firstStorage(t)
+
+	hosts := placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage == storage })
+	if storage == ownership.StorageNone {
+		hosts = placement.Hosts(t, placement.Any)
+	}
+
+	return slices.DeleteFunc(hosts, func(id segue.NodeID) bool {
+		m := t.Members[id]
+		if !c.leases.Leased(&m, c.cfg.Clock()) {
+			return true
+		}
+
+		p := c.profiles.of(&m).Profile // t.Profiles may predate the lease
+
+		return p.Unverified && (storage == ownership.StorageShared || p.StorageFault != "")
+	})
+}
+
+// firstStorage returns the type of store on which a new cluster begins: shared if any host has one, or if a former host
+// has found processes in one, and otherwise embedded if any host has one.
+func firstStorage(t *ownership.Table) ownership.Storage {
+	if origin := notes.StoreOrigin.Read(t); origin.Found && !origin.Value.Empty && notes.StoreAdopter.Read(t).Found {
+		return ownership.StorageShared
+	}
+
+	for _, storage := range [...]ownership.Storage{ownership.StorageShared, ownership.StorageLocal} {
+		if len(placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage == storage })) > 0 {
+			return storage
+		}
+	}
+
+	return ownership.StorageNone
+}
+
+// sharedStoreJoins reports whether gossip shows a node that is about to bring the first shared store to the cluster.
+func (c *Cluster) sharedStoreJoins(t *ownership.Table) bool {
+	return firstStorage(t) != ownership.StorageShared && slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool {
+		return m.Status.Live() && ownership.StorageOf(m.Start) == ownership.StorageShared && t.Members[m.Node].Start != m.Start
+	})
 }

@@ -17,10 +17,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
-const (
-	enterEvery = 100 * time.Millisecond // interval between attempts to join
-	askTimeout = 2 * time.Second        // limits one control request
-)
+const enterEvery = 100 * time.Millisecond // interval between attempts to join
 
 // A joiner takes a node from its start to membership, by joining a cluster or by forming one. [Cluster.admit] is
 // the leader's side.
@@ -93,14 +90,6 @@ func (j *joiner) enter(ctx context.Context) error {
 	}
 }
 
-// reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. With a shared
-// store there is no warning, because the store reports its own contents.
-func (j *joiner) reportEmptyStart(ctx context.Context) {
-	if j.cfg.JoinListsAll && !j.promise.founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
-		j.cfg.Logger.WarnContext(ctx, "found no node of an earlier cluster; the new cluster started empty")
-	}
-}
-
 func (j *joiner) tryEnter(ctx context.Context) error {
 	if err := j.checkName(ctx); err != nil {
 		return j.duplicate(ctx, err)
@@ -161,84 +150,6 @@ func (j *joiner) checkName(ctx context.Context) error {
 	}
 
 	return nil
-}
-
-// form creates a cluster from the expected number of nodes, choosing the smallest IDs if there are more. The node
-// with the smallest ID is the founder, which bootstraps Raft. Every candidate that it knows must first [promise]
-// to accept no other founder.
-func (j *joiner) form(ctx context.Context) error {
-	blocked := j.mayForm() // check the seeds first, so that the member list below includes the nodes that they reported
-	if blocked == nil {
-		blocked = j.otherCluster(ctx)
-	}
-
-	ids := []segue.NodeID{j.id}
-
-	for _, m := range j.gossip.Members() {
-		if m.Self || !m.Status.Live() {
-			continue
-		}
-
-		if m.Meta.Expect != 0 && int(m.Meta.Expect) != j.cfg.Expect {
-			return fmt.Errorf("this node expects %d nodes, node %s expects %d: %w", j.cfg.Expect, m.Name, m.Meta.Expect,
-				adviceError(j.cfg.Terms.ExpectDiffers()))
-		}
-
-		if m.Meta.Expect != 0 {
-			ids = append(ids, m.Node)
-		}
-	}
-
-	slices.SortFunc(ids, func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
-
-	switch {
-	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed), errors.Is(blocked, ErrOlderVersion):
-		return blocked // more nodes would not help
-	case len(ids) < j.cfg.Expect:
-		return j.tooFew(ctx, len(ids))
-	case blocked != nil:
-		return blocked
-	case ids[0] != j.id:
-		return fmt.Errorf("waiting for node %s to form the cluster", ids[0])
-	}
-
-	return j.found(ctx, ids)
-}
-
-// tooFew explains why the candidates that were found do not form a cluster.
-func (j *joiner) tooFew(ctx context.Context, found int) error {
-	err := fmt.Errorf("found %d of %d expected nodes", found, j.cfg.Expect)
-	if j.cfg.JoinListsAll {
-		err = fmt.Errorf("%w%s", err, j.cfg.Terms.TooFew(j.cfg.Expect))
-	}
-
-	return j.withSeedFailure(ctx, err)
-}
-
-// found bootstraps a cluster whose voters are the first [Config].Expect candidates in ids.
-func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
-	for _, id := range ids[1:] {
-		s, err := j.c.statusOf(ctx, id)
-		if err != nil {
-			return fmt.Errorf("node %s is not responding: %w", id, err)
-		}
-
-		if !s.Virgin || (s.Cluster != ownership.ClusterID{}) {
-			return fmt.Errorf("node %s already belongs to a cluster", id)
-		}
-	}
-
-	if err := j.promises(ctx, ids); err != nil {
-		return fmt.Errorf("form: %w", err)
-	}
-
-	if err := j.raft.Bootstrap(ctx, ids[:j.cfg.Expect]); err != nil {
-		return fmt.Errorf("form: %w", err)
-	}
-
-	j.cfg.Logger.InfoContext(ctx, "formed a cluster", "nodes", j.cfg.Expect)
-
-	return errors.New("waiting for the new cluster")
 }
 
 // join asks the leader to admit this node, and waits until the local table shows it as a member.
@@ -397,3 +308,6 @@ func (j *joiner) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) e
 
 	return j.c.reportCheckpoint(ctx, leader, &nodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.start})
 }
+
+// errSuperseded keeps a node from joining until it has given up its branch.
+var errSuperseded = errors.New("the running cluster lacks committed entries of this node's Raft log; recording the loss")

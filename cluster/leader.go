@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -19,11 +18,9 @@ import (
 )
 
 const (
-	dutyEvery   = 50 * time.Millisecond // interval between passes over the table, if nothing wakes the leader
-	dutyTimeout = 5 * time.Second       // limits one proposal of the leader
-	placeAfter  = 5 * time.Second       // how long the first placement waits for the expected number of hosts
-	shedEvery   = 10 * time.Second      // interval between moves off nodes that are low on memory, so that readings can catch up
-	maxDuties   = 256                   // limits concurrent proposals for the shards of dead owners
+	dutyEvery  = 50 * time.Millisecond // interval between passes over the table, if nothing wakes the leader
+	placeAfter = 5 * time.Second       // how long the first placement waits for the expected number of hosts
+	shedEvery  = 10 * time.Second      // interval between moves off nodes that are low on memory, so that readings can catch up
 )
 
 // leadWhenElected does the leader's work whenever this node leads, until ctx is
@@ -105,10 +102,6 @@ func (c *Cluster) lead(ctx context.Context) {
 		}
 	}
 }
-
-// leadsWithLog reports whether this node leads and has applied the entries of all former leaders. Before that, a
-// restarted node's table and Raft configuration may lack any member.
-func (c *Cluster) leadsWithLog() bool { return c.raft.IsLeader() && c.leases.Leading() }
 
 // applyEarlierTerms waits until all entries of former leaders are applied, which must precede any decision. A slow
 // disk can outlast one attempt without ending the leadership. It reports false if ctx ends first. With mark, the barrier is
@@ -439,8 +432,4 @@ func (w *work) drain(t *ownership.Table) []ownership.Command {
 	}
 
 	return cmds
-}
-
-func sorted(members map[segue.NodeID]ownership.Member) []segue.NodeID {
-	return slices.SortedFunc(maps.Keys(members), func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
 }

@@ -11,29 +11,9 @@ import (
 )
 
 const (
-	leaseEvery  = 50 * time.Millisecond // longest interval between retries of a failed renewal
-	grantEvery  = 50 * time.Millisecond // window in which renewals share one confirmation of leadership
-	urgentPause = 5 * time.Millisecond  // replaces both intervals just after an election, when calls may be waiting for a takeover
+	leaseEvery = 50 * time.Millisecond // longest interval between retries of a failed renewal
+	grantEvery = 50 * time.Millisecond // window in which renewals share one confirmation of leadership
 )
-
-// Leased reports whether this node may serve its shards now, by the clock in [Config]. The
-// holder treats a lease as 10% shorter than the leader does.
-func (c *Cluster) Leased() bool { return c.LeasedAt(c.cfg.Clock()) }
-
-// LeasedAt is [Cluster.Leased] for a caller that has just read the clock.
-func (c *Cluster) LeasedAt(now int64) bool { return c.holder.Leased(now) }
-
-// DoubtfulAt reports whether this node has been out of contact with the leader for long enough
-// to have been fenced, with a 10% margin.
-func (c *Cluster) DoubtfulAt(now int64) bool { return c.holder.Doubtful(now) }
-
-// Unleased returns how long this node has been without a lease: 0 while it has one, and false
-// if it never had one.
-func (c *Cluster) Unleased() (time.Duration, bool) { return c.holder.Unleased(c.cfg.Clock()) }
-
-// Outage returns the total time without a lease between this node's first and latest leases,
-// in nanoseconds.
-func (c *Cluster) Outage() int64 { return int64(c.holder.Outage()) }
 
 // holdLease gets a lease as soon as this node is a member, and renews it until
 // ctx is done.
@@ -183,12 +163,4 @@ func (c *Cluster) renewal(ctx context.Context) *renewBody {
 	}
 
 	return body
-}
-
-// A receivedGrant is the leader's response to a lease renewal of this node.
-type receivedGrant struct {
-	grantBody
-
-	leader segue.NodeID
-	index  uint64 // index of the local table when the request was sent
 }

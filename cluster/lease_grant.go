@@ -129,3 +129,57 @@ func (l *leases) confirmBatch(ctx context.Context) {
 		done <- err
 	}
 }
+
+// joinCommits is the time that a joining node may take to catch up with the log, in commits.
+const joinCommits = 3
+
+var opJoining = bareOp[nodeBody]{code: codeJoining}
+
+// serveJoining handles opJoining on the leader. A node whose disk is far slower than all others is suspended nonetheless, so that no
+// shard or mirror waits for it.
+func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody) error {
+	patience := c.cfg.Lease + joinCommits*allowanceFor(c.disks.slowestBesides(from))
+
+	c.machine.View(func(t *ownership.Table) {
+		if m := t.Members[from]; m.Start == b.Start {
+			c.leases.Hear(&m, patience, c.cfg.Clock())
+		}
+	})
+
+	return nil
+}
+
+var opRenew = op[renewBody, grantBody]{code: codeRenew}
+
+// grantFor handles opRenew on the leader. A voter also receives the process counts, which it needs
+// if it becomes the leader.
+func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (*grantBody, error) {
+	if c.absences.of(new(c.record(to))).displaced {
+		if err := c.confirmTable(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	after, err := c.leases.renew(ctx, to, b)
+	if err != nil {
+		return nil, err
+	}
+
+	if c.leases.justElected() {
+		wake(c.wakeDuties) // takeovers and new mirrors wait for the first reports
+	}
+
+	g := &grantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
+	g.SlowestWrite, g.Yield = c.disks.slowest.Load(), c.yieldOf(to, b.Counts)
+	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })
+
+	if c.votes(to) {
+		g.Shards = c.leases.reports.countsNow()
+	}
+
+	if !c.raft.Configured(to) {
+		c.machine.View(func(t *ownership.Table) { g.Applied = t.Index })
+	}
+
+	return g, nil
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,11 +12,11 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/base/clock"
-	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // ErrNobody is returned by [Cluster.Leave] when no node can take this node's shards, so that
@@ -28,7 +27,6 @@ const (
 	leaveEvery = 100 * time.Millisecond // interval between requests to leave
 	aloneAfter = 2 * time.Second        // how long Leave keeps trying while all other nodes are gone or stopping
 
-	leaderlessAfter = 5 * time.Second // time without a leader after which a stop assumes a lost quorum; exceeds an election
 )
 
 // Leave hands off all of this node's shards and its vote, and waits until it is neither a
@@ -140,19 +138,6 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 	}
 }
 
-// eagerPause returns the pause between polls for a step that usually takes a few round trips. The pause grows with
-// the time since began, from 5 ms to most.
-func eagerPause(began time.Time, most time.Duration) time.Duration {
-	return min(max(time.Since(began)/4, 5*time.Millisecond), most)
-}
-
-func wake(loop chan<- struct{}) {
-	select {
-	case loop <- struct{}{}:
-	default:
-	}
-}
-
 // watchForOthers cancels the leave with [ErrNobody] once all other nodes have been gone or stopping for
 // aloneAfter. Without them there may never be a leader again.
 func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCauseFunc) {
@@ -259,16 +244,6 @@ func (c *Cluster) memberStays() (stays bool) {
 	return stays
 }
 
-func staysBeside(t *ownership.Table, node segue.NodeID) bool {
-	for id, m := range t.Members {
-		if id != node && !m.Fenced && !m.Draining {
-			return true
-		}
-	}
-
-	return false
-}
-
 // expectsPeer reports whether this node awaits a successor, or gossip sees a node that has just started or
 // restarted, and has not joined yet.
 func (c *Cluster) expectsPeer() bool {
@@ -323,96 +298,14 @@ func (c *Cluster) drained(ctx context.Context) error {
 	}
 }
 
-var opLeave = op[nodeBody, leaveBody]{code: codeLeave}
-
-// release handles opLeave on the leader. It only records the request and reports progress; the leader's loops
-// replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
-// holds nothing and is draining, which prevents new assignments.
-func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
-	if !c.leadsWithLog() {
-		return nil, segue.ErrNoLeader
+// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. [readmit] can
+// clear it, because it cannot tell the node's own mark from that of an unfinished reservation.
+func keepMark(ctx context.Context, log notes.Log, mark ownership.Drain, index uint64) {
+	removed := func(t *ownership.Table) bool {
+		return t.Index >= index && t.Serves(mark.Node, mark.Inc) && !t.Members[mark.Node].Draining
 	}
 
-	node, inc := b.Node, b.Inc
-
-	var member, free, together bool
-
-	c.machine.View(func(t *ownership.Table) {
-		m := t.Members[node]
-		member, free = m.Inc == inc, m.Draining && !membership.Needed(t, node)
-		together = !staysBeside(t, node) || c.gathering(t)
-	})
-
-	inRaft := c.inRaft(node)
-
-	switch {
-	case member && !free:
-		return &leaveBody{Why: "it still has shards, mirrors or sessions"}, nil
-	case member && inRaft && together:
-		return &leaveBody{Why: "all members may be stopping, so it keeps its vote"}, nil
-	}
-
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
-
-	if !member && !inRaft {
-		delete(c.leaving, node)
-
-		return &leaveBody{Gone: true}, nil
-	}
-
-	if _, asked := c.leaving[node]; !asked {
-		c.leaving[node] = time.Now()
-		wake(c.wakeVoters)
-	}
-
-	if !inRaft {
-		wake(c.wakeDuties)
-	}
-
-	return &leaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil
-}
-
-// inRaft reports whether a node is in raft's configuration, or may be.
-func (c *Cluster) inRaft(node segue.NodeID) bool {
-	servers, _, err := c.raft.Servers()
-
-	return err != nil || slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == node })
-}
-
-// votes reports whether a node is a voter.
-func (c *Cluster) votes(node segue.NodeID) bool {
-	servers, _, err := c.raft.Servers()
-
-	return err == nil && slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == node && s.Voter })
-}
-
-// leavers returns the nodes that asked this leader to leave, with the time of
-// their first request.
-func (c *Cluster) leavers() map[segue.NodeID]time.Time {
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
-
-	return maps.Clone(c.leaving)
-}
-
-// forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
-// their requests. It also records the drains in progress, so that [Cluster.gathering] does not treat them as new.
-func (c *Cluster) forgetLeavers() {
-	c.machine.View(func(t *ownership.Table) {
-		c.leaveMu.Lock()
-		defer c.leaveMu.Unlock()
-
-		c.drains.observe(t)
-	})
-
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
-
-	clear(c.leaving)
-
-	select {
-	case <-c.wakeVoters:
-	default:
+	if log.Until(ctx, removed) == nil {
+		_, _ = log.Propose(ctx, mark) // Propose retries until ctx is done, which Cluster.Leave reports itself
 	}
 }

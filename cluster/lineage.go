@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -57,4 +58,20 @@ func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
 	})
 
 	return l
+}
+
+// KeptUnknown is the incarnation that [Config].Kept returns while it cannot tell what the node has stored. A node
+// reports the shards of its oldest incarnation first, and this value is below every real incarnation. The leader
+// therefore expects further reports, and does not reassign the node's shards.
+const KeptUnknown segue.Incarnation = succession.Unknown
+
+// MirroredBy returns the former incarnation of this node that was still a shard's mirror when the given owner
+// stopped serving, and so has all its acknowledged writes, or 0. While that owner is live, the answer includes a
+// mirror whose proof is pending, so that it keeps its copy. It may be called within [Cluster.Table].
+func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue.Incarnation {
+	if former := c.machine.FormerMirror(shard); former.Node == c.id && former.OwnerInc == owner {
+		return former.Inc
+	}
+
+	return 0
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -89,47 +88,6 @@ func (c *Cluster) membersWith(report *leasesBody) []membership.Member {
 // another peer instead.
 func (c *Cluster) Relayed() []segue.NodeID { return c.transport.Relayed() }
 
-var opLeases = op[struct{}, leasesBody]{code: codeLeases, decode: ignoreBody}
-
-// serveLeases handles opLeases on the leader.
-func (c *Cluster) serveLeases(context.Context, segue.NodeID, *struct{}) (*leasesBody, error) {
-	report, leads := c.leaseReport()
-	if !leads {
-		return nil, segue.ErrNoLeader
-	}
-
-	return report, nil
-}
-
-// leaseReport returns the members' leases, or false if this node is not the leader.
-func (c *Cluster) leaseReport() (*leasesBody, bool) {
-	if !c.raft.IsLeader() {
-		return nil, false
-	}
-
-	report := &leasesBody{FenceAfter: c.cfg.FenceAfter.Milliseconds()}
-
-	c.machine.View(func(t *ownership.Table) {
-		t = c.profiles.annotate(t)
-		ev := c.evidence(t)
-
-		for _, m := range t.Members {
-			if silent, heard := c.leases.Silence(&m, c.cfg.Clock()); heard && !m.Fenced {
-				l := leaseBody{Node: m.Node, Runs: c.leases.Leased(&m, c.cfg.Clock()), Silent: silent.Milliseconds()}
-				l.Awaited = !l.Runs && succession.Reserves(t, ev, m.Node)
-
-				if p, ok := t.Profiles[m.Node]; ok {
-					l.Profile = &p
-				}
-
-				report.Leases = append(report.Leases, l)
-			}
-		}
-	})
-
-	return report, true
-}
-
 // Leader returns the leader as known to this node, and the term.
 func (c *Cluster) Leader() (segue.NodeID, uint64, bool) {
 	id, ok := c.raft.Leader()
@@ -143,9 +101,6 @@ func (c *Cluster) SettledLeader() (segue.NodeID, uint64, bool) {
 
 	return id, c.raft.Term(), ok
 }
-
-// Joined reports whether this incarnation is a member.
-func (c *Cluster) Joined() bool { return c.inc.Load() != 0 }
 
 // Belongs reports whether this node belongs to a formed cluster, even if it has restarted and
 // not rejoined yet.
@@ -179,17 +134,6 @@ func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
 	return c.byNode(all.Shards)
 }
 
-var opCounts = op[struct{}, countsBody]{code: codeCounts, decode: ignoreBody}
-
-// countsOfAll handles opCounts on the leader.
-func (c *Cluster) countsOfAll(context.Context, segue.NodeID, *struct{}) (*countsBody, error) {
-	if !c.raft.IsLeader() {
-		return nil, segue.ErrNoLeader
-	}
-
-	return &countsBody{Shards: c.leases.reports.countsNow()}, nil
-}
-
 // byNode adds up the processes of shards by their owners.
 func (c *Cluster) byNode(shards []countBody) map[segue.NodeID]uint64 {
 	byNode := map[segue.NodeID]uint64{}
@@ -203,39 +147,4 @@ func (c *Cluster) byNode(shards []countBody) map[segue.NodeID]uint64 {
 	})
 
 	return byNode
-}
-
-var opRenew = op[renewBody, grantBody]{code: codeRenew}
-
-// grantFor handles opRenew on the leader. A voter also receives the process counts, which it needs
-// if it becomes the leader.
-func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (*grantBody, error) {
-	if c.absences.of(new(c.record(to))).displaced {
-		if err := c.confirmTable(ctx); err != nil {
-			return nil, err
-		}
-	}
-
-	after, err := c.leases.renew(ctx, to, b)
-	if err != nil {
-		return nil, err
-	}
-
-	if c.leases.justElected() {
-		wake(c.wakeDuties) // takeovers and new mirrors wait for the first reports
-	}
-
-	g := &grantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
-	g.SlowestWrite, g.Yield = c.disks.slowest.Load(), c.yieldOf(to, b.Counts)
-	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })
-
-	if c.votes(to) {
-		g.Shards = c.leases.reports.countsNow()
-	}
-
-	if !c.raft.Configured(to) {
-		c.machine.View(func(t *ownership.Table) { g.Applied = t.Index })
-	}
-
-	return g, nil
 }

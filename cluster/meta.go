@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"math/rand/v2"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
@@ -194,27 +193,7 @@ func (c *Cluster) knownAddrs() []string {
 	return append(members, gone[:min(len(gone), maxGone)]...)
 }
 
-// Status returns this node's status.
-func (c *Cluster) Status() Status {
-	id, generation := c.identityOfCluster()
-	p := c.raft.Progress()
-	leader, _ := c.raft.Leader()
-
-	s := Status{
-		Node: c.id, Name: c.cfg.Name.String(), Start: c.start, Cluster: id, Generation: generation,
-		Virgin: !c.raft.HasState(), Expect: uint8(c.cfg.Expect),
-		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1, Time: c.cfg.Time.Read(),
-		Founder: c.joiner.promise.founder(), SlowestWrite: c.disks.reported(),
-	}
-	if leader == c.id {
-		s.SlowestWrite = max(s.SlowestWrite, c.disks.slowest.Load())
-	}
-
-	c.machine.View(func(t *ownership.Table) { s.Table = t.Index })
-
-	if !p.LastContact.IsZero() {
-		s.Contact = time.Since(p.LastContact).Milliseconds()
-	}
-
-	return s
+// inCluster reports whether m is a live peer that belongs to a formed cluster.
+func inCluster(m gossip.Member) bool {
+	return !m.Self && m.Status.Live() && !m.Meta.Flags.Has(gossip.FlagVirgin)
 }

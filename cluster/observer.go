@@ -35,15 +35,6 @@ type pulledBody struct {
 	Servers []segue.NodeID        `msgpack:"s,omitempty"`
 }
 
-// addToRaft adds a joining node to the configuration, unless it will be an observer.
-func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
-	if c.inRaft(node) {
-		return nil // saves a barrier; if the node's removal is in flight, it is added again as a member
-	}
-
-	return c.raft.AddStandby(ctx, node, voters.Standbys)
-}
-
 var opPull = op[pullBody, pulledBody]{code: codePull}
 
 // relayLog answers opPull.
@@ -55,17 +46,6 @@ func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *pullBody) 
 	batch, err := c.raft.Relay(ctx, from, b.Request, relayHold)
 
 	return &pulledBody{Batch: batch}, err
-}
-
-func (c *Cluster) serverIDs() []segue.NodeID {
-	servers, _, _ := c.raft.Servers() // none, if they cannot be read
-	ids := make([]segue.NodeID, len(servers))
-
-	for i, s := range servers {
-		ids[i] = s.ID
-	}
-
-	return ids
 }
 
 // An observer follows the log while the leader does not replicate to this node. It pulls

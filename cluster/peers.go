@@ -2,14 +2,13 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/transport"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -168,61 +167,17 @@ func refusedAsFenced(err error) bool {
 	return !errors.As(err, &own) && errors.Is(err, segue.ErrFenced)
 }
 
-var opStatus = op[struct{}, Status]{code: codeStatus, decode: ignoreBody}
+func gossipKeys(keys []*identity.Keys) [][]byte {
+	var list [][]byte
+	for _, k := range keys {
+		list = append(list, k.GossipKey())
+	}
 
-// serveStatus handles opStatus.
-func (c *Cluster) serveStatus(context.Context, segue.NodeID, *struct{}) (*Status, error) {
-	return new(c.Status()), nil
+	return list
 }
 
-func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-
-	sent := c.cfg.Clock()
-
-	s, err := opStatus.ask(ctx, c, id, &struct{}{})
-	if err == nil {
-		c.cfg.Time.Observe(id, s.Time, sent)
-	}
-
-	if s.Leader == id && !c.Joined() { // a member learns it with its lease
-		c.disks.slowest.Store(s.SlowestWrite)
-	}
-
-	return s, err
-}
-
-// findLeader returns the leader known to the local Raft instance, or else to a peer.
-func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
-	if id, ok := c.raft.Leader(); ok {
-		return id, nil
-	}
-
-	var why error = segue.ErrNoLeader
-
-	for _, m := range c.gossip.Members() {
-		if m.Self || !m.Status.Live() || m.Meta.Flags.Has(gossip.FlagVirgin) {
-			continue
-		}
-
-		s, err := c.statusOf(ctx, m.Node)
-		if err == nil && !s.Leader.IsZero() && !c.branch.excludes(s.Start) {
-			return s.Leader, nil
-		}
-
-		if err != nil { // drop err's code, which concerns the peer but could make enter give up
-			why = fmt.Errorf("%s was discovered but is not responding; check that this node can reach its data port: %s",
-				m.Name, err.Error())
-		}
-	}
-
-	return segue.NodeID{}, why
-}
-
-// Greet ensures that this node has received a peer's handshake.
-func (c *Cluster) Greet(ctx context.Context, id segue.NodeID) error {
-	_, err := c.statusOf(ctx, id)
-
-	return err
+// twinError returns the error that makes a node exit because m is running with the same data directory or a copy of it.
+func twinError(m *ownership.Member) error {
+	return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
+		"data directory: %w", m.Name, m.Addrs.Gossip, segue.ErrFenced)
 }

@@ -91,12 +91,3 @@ func (w witness) predecessorOf(_ context.Context, node segue.NodeID, b *nameBody
 
 	return p, nil
 }
-
-var opRestarted = op[nodeBody, struct{}]{code: codeRestarted}
-
-// recordRestart handles opRestarted on the leader.
-func (c *Cluster) recordRestart(_ context.Context, _ segue.NodeID, b *nodeBody) (*struct{}, error) {
-	c.leases.Superseded(b.Node, b.Inc)
-
-	return &struct{}{}, nil
-}

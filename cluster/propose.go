@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/internal/base/clock"
+	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
 )
-
-// retryPause is the time between two tries to reach the leader.
-const retryPause = 50 * time.Millisecond
 
 // Propose appends a command to the log through the leader and returns the result of applying
 // it. Commands are idempotent, so it retries while the outcome is unknown, until ctx is done
@@ -51,22 +49,6 @@ func (c *Cluster) Propose(ctx context.Context, cmd ownership.Command) (ownership
 	}
 }
 
-// proposeAsLeader appends a command that depends on this leader's own observations. It never forwards the command,
-// because a later leader may know more.
-func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
-	entry, err := ownership.Encode(cmd, c.start, c.seq.Add(1))
-	if err != nil {
-		return ownership.Result{}, fmt.Errorf("propose: %w", err)
-	}
-
-	r, err := c.proposeHere(ctx, entry)
-	if err != nil {
-		return ownership.Result{}, fmt.Errorf("propose %s: %w", cmd.Type(), err)
-	}
-
-	return *r, nil
-}
-
 // proposeOnce asks the node that is believed to lead.
 func (c *Cluster) proposeOnce(ctx context.Context, entry []byte) (*ownership.Result, error) {
 	if c.raft.IsLeader() {
@@ -84,13 +66,6 @@ func (c *Cluster) proposeOnce(ctx context.Context, entry []byte) (*ownership.Res
 	}
 
 	return &r, nil
-}
-
-var opPropose = op[proposeBody, ownership.Result]{code: codePropose}
-
-// serveProposal handles opPropose on the leader.
-func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *proposeBody) (*ownership.Result, error) {
-	return c.proposeHere(ctx, b.Entry)
 }
 
 // proposeHere appends an entry on this node, if it leads.
@@ -121,4 +96,23 @@ func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Res
 	}
 
 	return &a.Result, nil
+}
+
+// recordBuild returns the release of a build, once the log has recorded it.
+func (c *Cluster) recordBuild(ctx context.Context, claim builds.Claim, v builds.View) (release string, _ error) {
+	var (
+		stored notes.Note[[]notes.Built]
+		list   []notes.Built
+	)
+
+	v.Now = c.cfg.Time.Now()
+
+	c.machine.View(func(t *ownership.Table) {
+		stored, v.Table = notes.Builds.Read(t), t
+		release, list = v.Resolve(claim)
+	})
+
+	_, err := stored.Update(ctx, c, list)
+
+	return release, err
 }

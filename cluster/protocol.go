@@ -1,14 +1,11 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/net/transport"
 )
 
@@ -66,76 +63,7 @@ func (c *Cluster) RunsPreviousVersion(release string) bool {
 	})
 }
 
-// olderMembers returns the members that [Cluster.olderPeers] shows to be running.
-func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) {
-	for _, peer := range c.olderPeers() {
-		if m := t.Members[peer.Node]; m.Start == peer.Start && !m.Fenced {
-			members = append(members, m)
-		}
-	}
+// An adviceError tells an operator what to do about the error that wraps it.
+type adviceError string
 
-	return members
-}
-
-// hearOlderMembers keeps the leader from fencing an older host that still runs, because its memory may hold the only copy of a
-// shard. The host cannot renew its lease here, so it is suspended as in a partition, and gets no further shards or mirrors.
-func (c *Cluster) hearOlderMembers(t *ownership.Table) {
-	for _, m := range c.olderMembers(t) {
-		if m.Hosting { // Hear counts only from the revocation on, and the fence may be due at the same time
-			c.leases.RevokeToSuspend(&m, c.cfg.Clock())
-		}
-
-		c.leases.Hear(&m, 0, c.cfg.Clock())
-	}
-}
-
-// awaitOlderMembers refuses to admit a node while an older member runs. The node could not reach that member's shards, and
-// by turning ready would let an orchestrator stop it. It runs on the leader.
-func (c *Cluster) awaitOlderMembers() (wait error) {
-	c.machine.View(func(t *ownership.Table) {
-		if older := c.olderMembers(t); len(older) > 0 {
-			wait = fmt.Errorf("%w: %w", olderError(older[0].Name), segue.ErrRetry)
-		}
-	})
-
-	return wait
-}
-
-// checkVersions stands in for [Cluster.awaitOlderMembers] unless a node of this version leads. Gossip cannot tell whether an
-// older node is a member, so each one that runs keeps this node from joining or forming a cluster.
-func (j *joiner) checkVersions(ctx context.Context) error {
-	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
-		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.c.protocols.max
-	}) {
-		return nil
-	}
-
-	j.greetUnknownVersions(ctx)
-
-	older := j.c.olderPeers()
-	if i := slices.IndexFunc(older, inCluster); i >= 0 {
-		j.olderMember.Store(new(older[i].Name))
-	}
-
-	if len(older) > 0 {
-		return olderError(older[0].Name.String())
-	}
-
-	return nil
-}
-
-// greetUnknownVersions exchanges handshakes with the live peers whose gossip does not tell whether they are older.
-//
-// Kept for 0.7.0: see [protocolRange.excludes].
-func (j *joiner) greetUnknownVersions(ctx context.Context) {
-	var greeting sync.WaitGroup
-
-	for _, m := range j.gossip.Members() {
-		known := j.c.intros.start(m.Node) == m.Start || j.c.intros.refused(m.Node, m.Start)
-		if m.Status.Live() && m.Meta.ProtoMax == j.c.protocols.min && !known {
-			greeting.Go(func() { _ = j.c.Greet(ctx, m.Node) }) // the handshake records its outcome
-		}
-	}
-
-	greeting.Wait()
-}
+func (e adviceError) Error() string { return string(e) }

@@ -224,25 +224,3 @@ func (r *Recovery) next(lost []segue.NodeID) (others []segue.NodeID, image fsm.I
 
 	return others, fsm.Image{Table: t, Metadata: p}
 }
-
-// follow checks whether this node may install a snapshot from Raft, and logs a change of generation.
-func (c *Cluster) follow(t, next *ownership.Table) error {
-	err := follows(t, next, c.raft.Applied())
-	if err == nil && t.Formed() && t.Generation != next.Generation {
-		c.cfg.Logger.Warn("cluster was recovered after quorum loss", "generation", next.Generation)
-	}
-
-	return err
-}
-
-// follows returns an error if a node that has applied the log up to the given position cannot replace t with next,
-// because the cluster was recovered from an older log than its own.
-func follows(t, next *ownership.Table, applied consensus.Position) error {
-	if !t.Formed() || t.Generation == next.Generation ||
-		(next.Generation == t.Generation+1 && consensus.Position(next.Base).Covers(applied)) {
-		return nil
-	}
-
-	return fmt.Errorf("the cluster was recovered as generation %d from a node with an older log than this one; keep a copy of its files, "+
-		"which may hold state, and restart this node with an empty data directory: %w", next.Generation, segue.ErrFenced)
-}

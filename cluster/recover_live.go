@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -45,13 +44,6 @@ type recoverBody struct {
 	Generation uint64         `msgpack:"g"` // the generation to replace, so that a repeated request has no effect
 	Lost       []segue.NodeID `msgpack:"l"`
 	Force      bool           `msgpack:"f"`
-}
-
-// A survivor is a node that responds during a recovery.
-type survivor struct {
-	Status
-
-	end consensus.Position // zero if the node did not report it
 }
 
 // A survey is what a node knows about a recovery: its own log and the responding nodes.
@@ -170,13 +162,6 @@ func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (survivor,
 	return survivor{Status: status, end: consensus.Position(end)}, true
 }
 
-// compare orders survivors by their logs, as an election does. The ID breaks ties, so that
-// concurrent requests to different nodes choose the same base.
-func (v *survivor) compare(other *survivor) int {
-	return cmp.Or(cmp.Compare(v.end.Term, other.end.Term), cmp.Compare(v.end.Index, other.end.Index),
-		bytes.Compare(v.Node[:], other.Node[:]))
-}
-
 func (s *survey) plan(lost []segue.NodeID) RecoveryPlan {
 	p := RecoveryPlan{Cluster: s.Table.Cluster, Generation: s.Table.Generation, Base: s.base.Name, Last: s.base.end, Leader: s.leader()}
 
@@ -222,15 +207,6 @@ func (s *survey) check(b *recoverBody) error {
 	}
 
 	return s.Needed(b.Lost)
-}
-
-var opLogEnd = op[struct{}, logEndBody]{code: codeLogEnd, decode: ignoreBody}
-
-// serveLogEnd handles opLogEnd.
-func (c *Cluster) serveLogEnd(context.Context, segue.NodeID, *struct{}) (*logEndBody, error) {
-	end, err := c.raft.LogEnd()
-
-	return (*logEndBody)(&end), err
 }
 
 var opRecover = op[recoverBody, logEndBody]{code: codeRecover}

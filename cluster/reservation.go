@@ -45,15 +45,3 @@ func readmit(t *ownership.Table, m *ownership.Member) ownership.Command {
 
 	return ownership.Resume{Node: m.Node, Inc: m.Inc}
 }
-
-// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. [readmit] can
-// clear it, because it cannot tell the node's own mark from that of an unfinished reservation.
-func keepMark(ctx context.Context, log notes.Log, mark ownership.Drain, index uint64) {
-	removed := func(t *ownership.Table) bool {
-		return t.Index >= index && t.Serves(mark.Node, mark.Inc) && !t.Members[mark.Node].Draining
-	}
-
-	if log.Until(ctx, removed) == nil {
-		_, _ = log.Propose(ctx, mark) // Propose retries until ctx is done, which Cluster.Leave reports itself
-	}
-}

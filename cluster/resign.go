@@ -140,25 +140,3 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 
 	return opCertify.tell(ctx, c, leader, self)
 }
-
-var opResign = op[nodeBody, leaveBody]{code: codeResign}
-
-// releaseVote handles opResign on the leader: the node is taken out of Raft's configuration
-// like one that leaves, although it still owns shards.
-func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
-	if !c.leadsWithLog() {
-		return nil, segue.ErrNoLeader
-	}
-
-	if c.record(b.Node).Inc > b.Inc {
-		return &leaveBody{Gone: true}, nil
-	}
-
-	c.leaveMu.Lock()
-	if _, asked := c.leaving[b.Node]; !asked {
-		c.leaving[b.Node] = time.Now()
-	}
-	c.leaveMu.Unlock()
-
-	return &leaveBody{Gone: !c.inRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
-}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -111,11 +112,6 @@ func (j *joiner) seeksQuorum() bool {
 		})
 }
 
-// inCluster reports whether m is a live peer that belongs to a formed cluster.
-func inCluster(m gossip.Member) bool {
-	return !m.Self && m.Status.Live() && !m.Meta.Flags.Has(gossip.FlagVirgin)
-}
-
 // awaitSeeds returns why pending seeds block formation.
 func (j *joiner) awaitSeeds(pending []gossip.PendingSeed) error {
 	those := func(are func(gossip.PendingSeed) bool) []gossip.PendingSeed {
@@ -156,4 +152,19 @@ func listSeeds(seeds []gossip.PendingSeed) string {
 	}
 
 	return list
+}
+
+// oneCluster returns an error if the peers of a new node belong to different clusters.
+// Only an operator can tell which is the right one.
+func oneCluster(peers []gossip.Member) error {
+	first := slices.IndexFunc(peers, inCluster)
+
+	for _, m := range peers {
+		if inCluster(m) && m.Meta.Cluster != peers[first].Meta.Cluster {
+			return fmt.Errorf("the seeds lead to two clusters, those of %s and %s; %s: %w",
+				peers[first].Name, m.Name, foreignRemedy, segue.ErrWrongCluster)
+		}
+	}
+
+	return nil
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
-	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
@@ -295,18 +294,4 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 
 		log.InfoContext(ctx, "voter configuration changed")
 	}
-}
-
-// voterIDs returns the voters in the latest configuration, or none if it cannot be read.
-func voterIDs(r *consensus.Raft) []segue.NodeID {
-	var ids []segue.NodeID
-
-	servers, _, _ := r.Servers()
-	for _, s := range servers {
-		if s.Voter {
-			ids = append(ids, s.ID)
-		}
-	}
-
-	return ids
 }

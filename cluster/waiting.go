@@ -19,11 +19,6 @@ const maxProbes = 3
 
 var errNotRun = errors.New("the node is not running yet")
 
-// An adviceError tells an operator what to do about the error that wraps it.
-type adviceError string
-
-func (e adviceError) Error() string { return string(e) }
-
 // Waiting returns why this incarnation has not joined yet, for display, or nil once it has.
 // [identity.ErrCookieMismatch], [gossip.ErrCookieMismatch] and [segue.ErrWrongCluster] need an
 // operator. The node keeps retrying even then, because the cookie or the seed may be replaced.

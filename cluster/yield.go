@@ -15,6 +15,10 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
+// foreignRemedy tells an operator what to do about a second cluster.
+const foreignRemedy = "clusters never merge: stop the nodes of the unwanted one (the one that refuses calls, if either does), " +
+	"and restart them with other data directories, with --join and without --expect; keep their directories, which may hold state"
+
 // Yielding returns why this node must refuse calls in favor of a second cluster, or nil.
 func (c *Cluster) Yielding() error {
 	if v := c.yielder.verdict.Load(); v != nil {

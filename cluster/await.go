@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/cluster/placement"
+)
+
+const reasonCheckpoint = "stopped with a checkpoint"
+
+// checkpointed handles opCheckpointed on the leader.
+func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
+	if err := c.confirmTable(ctx); err != nil {
+		return err
+	}
+
+	votes := c.votes(b.Node)
+
+	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+		m := t.Members[b.Node]
+		if !t.Live(b.Node, b.Inc) || c.absences.of(&m).abandoned {
+			return nil
+		}
+
+		c.absences.update(t, b.Node, func(a *absence) { a.checkpointed = true })
+		cmds := succession.EndHandoffs(t, b.Node)
+
+		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
+		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
+		// suspended, or is in contact, may still be waiting for another node to take over its vote. And if no other host has a
+		// lease, all hosts may be stopping, and none could take over a shard.
+		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
+		resigning := votes && (!m.Suspended || c.leases.InContact(&m, c.cfg.Clock()))
+
+		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, c.evidence(t), b.Node, true) {
+			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
+		}
+
+		return cmds
+	})
+}
+
+// await returns the commands that fence a member and reserve its shards for its return, and logs a warning if
+// there are any.
+func (c *Cluster) await(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
+	cmds := t.Await(m.Node, reason)
+	if len(cmds) > 0 {
+		c.logReservation(m, reason)
+	}
+
+	return cmds
+}
+
+func (c *Cluster) logReservation(m *ownership.Member, reason string) {
+	c.cfg.Logger.Warn("reserving the shards of a stopped node until it returns",
+		"node", m.Name, "incarnation", m.Inc, "because", reason, "next", ownership.AwaitAdvice(m.Node))
+}
+
+// abandon records an operator's decision not to wait for a member. It runs on the leader.
+func (c *Cluster) abandon(ctx context.Context, m *ownership.Member) error {
+	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+		if t.Members[m.Node].Inc != m.Inc {
+			return nil
+		}
+
+		c.absences.update(t, m.Node, func(a *absence) { a.abandoned = true })
+
+		if !t.Awaited(m.Node) {
+			return nil
+		}
+
+		return t.Abandon(m.Node, "")
+	})
+}

@@ -1,0 +1,168 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/cluster/membership"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/rights"
+)
+
+// Drains that begin within togetherWithin may belong to a stop of the whole cluster.
+const togetherWithin = 500 * time.Millisecond
+
+var opLeave = op[nodeBody, leaveBody]{code: codeLeave}
+
+// release handles opLeave on the leader. It only records the request and reports progress; the leader's loops
+// replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
+// holds nothing and is draining, which prevents new assignments.
+func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
+	if !c.leadsWithLog() {
+		return nil, segue.ErrNoLeader
+	}
+
+	node, inc := b.Node, b.Inc
+
+	var member, free, together bool
+
+	c.machine.View(func(t *ownership.Table) {
+		m := t.Members[node]
+		member, free = m.Inc == inc, m.Draining && !membership.Needed(t, node)
+		together = !staysBeside(t, node) || c.gathering(t)
+	})
+
+	inRaft := c.inRaft(node)
+
+	switch {
+	case member && !free:
+		return &leaveBody{Why: "it still has shards, mirrors or sessions"}, nil
+	case member && inRaft && together:
+		return &leaveBody{Why: "all members may be stopping, so it keeps its vote"}, nil
+	}
+
+	c.leaveMu.Lock()
+	defer c.leaveMu.Unlock()
+
+	if !member && !inRaft {
+		delete(c.leaving, node)
+
+		return &leaveBody{Gone: true}, nil
+	}
+
+	if _, asked := c.leaving[node]; !asked {
+		c.leaving[node] = time.Now()
+		wake(c.wakeVoters)
+	}
+
+	if !inRaft {
+		wake(c.wakeDuties)
+	}
+
+	return &leaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil
+}
+
+// leavers returns the nodes that asked this leader to leave, with the time of
+// their first request.
+func (c *Cluster) leavers() map[segue.NodeID]time.Time {
+	c.leaveMu.Lock()
+	defer c.leaveMu.Unlock()
+
+	return maps.Clone(c.leaving)
+}
+
+// forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
+// their requests. It also records the drains in progress, so that [Cluster.gathering] does not treat them as new.
+func (c *Cluster) forgetLeavers() {
+	c.machine.View(func(t *ownership.Table) {
+		c.leaveMu.Lock()
+		defer c.leaveMu.Unlock()
+
+		c.drains.observe(t)
+	})
+
+	c.leaveMu.Lock()
+	defer c.leaveMu.Unlock()
+
+	clear(c.leaving)
+
+	select {
+	case <-c.wakeVoters:
+	default:
+	}
+}
+
+var opResign = op[nodeBody, leaveBody]{code: codeResign}
+
+// releaseVote handles opResign on the leader: the node is taken out of Raft's configuration
+// like one that leaves, although it still owns shards.
+func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
+	if !c.leadsWithLog() {
+		return nil, segue.ErrNoLeader
+	}
+
+	if c.record(b.Node).Inc > b.Inc {
+		return &leaveBody{Gone: true}, nil
+	}
+
+	c.leaveMu.Lock()
+	if _, asked := c.leaving[b.Node]; !asked {
+		c.leaving[b.Node] = time.Now()
+	}
+	c.leaveMu.Unlock()
+
+	return &leaveBody{Gone: !c.inRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
+}
+
+// gathering reports whether a drain began so recently that the whole cluster may be stopping. Moving the node's shards,
+// mirrors or vote would then only leave fewer copies. If hosts run different releases that are not
+// rejected, the drain is taken for part of a
+// deploy. It runs on the leader.
+func (c *Cluster) gathering(t *ownership.Table) bool {
+	c.leaveMu.Lock()
+	defer c.leaveMu.Unlock()
+
+	if c.drains.observe(t) {
+		c.drains.began = time.Now()
+	}
+
+	if time.Since(c.drains.began) >= togetherWithin {
+		return false
+	}
+
+	releases, record := map[string]bool{}, rights.Read(t)
+
+	for _, m := range t.Members {
+		if m.Hosting && !m.Fenced && record.Of(&m).Standing != admin.Rejected {
+			releases[m.Release] = true
+		}
+	}
+
+	return len(releases) == 1 && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 })
+}
+
+// drains holds the draining members that the leader has seen.
+type drains struct {
+	seen  []segue.Incarnation
+	began time.Time // when the latest drain began
+}
+
+// observe records the members that drain, and reports whether one of them is new.
+func (d *drains) observe(t *ownership.Table) (news bool) {
+	before := d.seen
+	d.seen = nil
+
+	for _, m := range t.Members {
+		if m.Draining && t.Serves(m.Node, m.Inc) {
+			d.seen = append(d.seen, m.Inc)
+			news = news || !slices.Contains(before, m.Inc)
+		}
+	}
+
+	return news
+}

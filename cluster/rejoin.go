@@ -1,0 +1,214 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shard/notes"
+)
+
+// prepareJoin removes the obstacles to a Join that earlier incarnations left. It runs on the leader.
+func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
+	if c.record(req.Node).Start == req.Start {
+		return nil // a repeated request
+	}
+
+	c.machine.View(func(t *ownership.Table) {
+		c.absences.update(t, req.Node, func(a *absence) { a.rejoining, a.displaced = time.Now(), true })
+	})
+
+	c.leaveMu.Lock()
+	delete(c.leaving, req.Node)
+	c.leaveMu.Unlock()
+
+	if err := c.prepareRestart(ctx, req); err != nil {
+		return err
+	}
+
+	if err := c.awaitOwners(ctx, req); err != nil {
+		return err
+	}
+
+	if err := c.awaitLearners(req); err != nil {
+		return err
+	}
+
+	return c.freeName(ctx, req)
+}
+
+// rejoins reports whether a member's node has restarted and has asked to join within the last lease period.
+func (c *Cluster) rejoins(m *ownership.Member) bool {
+	return time.Since(c.absences.of(m).rejoining) < c.cfg.Lease
+}
+
+// freeName fences the member that holds the name that req asks for, and reserves its shards, if that incarnation
+// has evidently ended: its node is rejoining, or the requester has its address. Otherwise two nodes that restart
+// with each other's names would each wait for the other's name to become free.
+func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
+	holder := c.nameHolder(req)
+	if !holder.Durable || (c.leases.Leased(&holder, c.cfg.Clock()) && !c.absences.of(&holder).checkpointed) {
+		return nil
+	}
+
+	var displaced, early bool
+
+	c.machine.View(func(t *ownership.Table) {
+		ev := c.evidence(t)
+		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, ev, holder.Node)
+		early = succession.OwnerInDoubt(t, ev, holder.Node, ev.Members[holder.Node].Checkpointed)
+	})
+
+	// The previous holder of a reused address may still be running, with a lease from a former leader.
+	displaced = displaced && (c.absences.of(&holder).checkpointed || !c.leases.MayServe(&holder, c.cfg.Clock()))
+
+	if !displaced && !c.rejoins(&holder) {
+		return nil
+	}
+
+	if early {
+		return fmt.Errorf("checking whether the owners that %s mirrored are running: %w", holder.Name, segue.ErrRetry)
+	}
+
+	if !holder.Draining && !c.absences.of(&holder).checkpointed { // it has crashed
+		if err := notes.Reserving.Of(holder.Inc).Set(ctx, c, true); err != nil {
+			return err
+		}
+	}
+
+	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+		if !t.Live(holder.Node, holder.Inc) {
+			return nil
+		}
+
+		c.absences.update(t, holder.Node, func(a *absence) { a.displaced = true })
+
+		return c.await(t, &holder, "another node took its name")
+	})
+}
+
+// prepareRestart refuses the Join of a restarted member that still owns durable shards but now has another type of
+// store, or none. It runs on the leader.
+func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error {
+	if !c.leases.Leading() { // a new leader's table may not show the previous incarnation yet
+		return segue.ErrNoLeader
+	}
+
+	if former := c.record(req.Node); former.Storage == ownership.StorageNone {
+		return nil
+	}
+
+	if err := c.confirmTable(ctx); err != nil { // wait until the table shows the previous incarnation's last proposals
+		return err
+	}
+
+	var refusal error
+
+	c.machine.View(func(t *ownership.Table) {
+		if former := t.Members[req.Node]; former.Storage != ownership.StorageOf(req.Start) && t.Owns(req.Node) {
+			refusal = fmt.Errorf("%s still owns durable shards, but was started without their store; "+
+				"restart it with its former durability settings: %w", req.Name, segue.ErrUnsupported)
+		}
+	})
+
+	return refusal
+}
+
+// awaitOwners delays the Join of a restarted mirror until each owner that it mirrored has renewed its lease or
+// been suspended. The Join ends the mirroring, and the mirror's copy on disk can replace the owner's only if
+// the log shows that the owner stopped serving first; see [succession.MirroredOwners]. An owner that is itself
+// rejoining has ended, and is suspended at once. This check runs on the leader.
+func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait error) {
+	former := c.record(req.Node)
+	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
+
+	err := c.enact(ctx, func(t *ownership.Table) (cmds []ownership.Command) {
+		for _, owner := range succession.MirroredOwners(t, req.Node, c.absences.of(&former).checkpointed) {
+			switch known := c.evidenceOf(&owner); {
+			case c.leases.RenewedSince(&owner, asked) && !known.Withdrawn:
+			case c.rejoins(&owner):
+				cmds = append(cmds, succession.Suspension(&owner, succession.Aborts(t, owner.Node, &known))...)
+			default:
+				wait = fmt.Errorf("checking whether %s, whose shards this node mirrored, is running: %w", owner.Name, segue.ErrRetry)
+			}
+		}
+
+		return cmds
+	})
+
+	return cmp.Or(err, wait)
+}
+
+// awaitLearners delays the Join of a restarted owner, which would abort its pairings, until each of their targets has
+// had the time to commit; see [succession.Learners]. It waits for at most one lease, and runs on the leader.
+func (c *Cluster) awaitLearners(req *ownership.Join) (wait error) {
+	former := c.record(req.Node)
+
+	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
+	if former.Fenced || former.Storage != ownership.StorageLocal || time.Duration(c.cfg.Clock()-asked) > c.cfg.Lease {
+		return nil
+	}
+
+	c.machine.View(func(t *ownership.Table) {
+		for _, target := range succession.Learners(t, req.Node) {
+			if !c.leases.RenewedSince(&target, asked+int64(lease.RenewEvery)) && !c.rejoins(&target) {
+				wait = fmt.Errorf("checking whether %s has a newer copy of this node's shards: %w", target.Name, segue.ErrRetry)
+			}
+		}
+	})
+
+	return wait
+}
+
+// twinWait is how long the leader delays a restarted node's Join to see whether its previous incarnation still
+// runs. It covers four renewals and their latency, because a machine may be busy, and a node that is mistaken for
+// dead loses its state.
+const twinWait = 4*lease.RenewEvery + 4*grantEvery
+
+// twin refuses a Join while an earlier incarnation of the same node still renews its lease, which means that the
+// data directory was copied. It runs on the leader.
+func (c *Cluster) twin(req ownership.Join) error {
+	var m ownership.Member
+
+	c.machine.View(func(t *ownership.Table) { m = t.Members[req.Node] })
+
+	if m.Node.IsZero() || m.Start == req.Start || m.Fenced {
+		return nil
+	}
+
+	heard, first := c.leases.Restarting(&m, req.Start, c.cfg.Clock())
+
+	switch {
+	case first == 0:
+		return segue.ErrNoLeader
+	case heard > first+int64(lease.RenewEvery): // the margin excludes a renewal that was in flight when its sender crashed
+		return twinError(&m)
+	case heard > 0 && time.Duration(c.cfg.Clock()-first) < twinWait, c.mayServeElsewhere(&m, &req):
+		return fmt.Errorf("checking whether the previous incarnation of node %s has exited: %w", req.Node, segue.ErrRetry)
+	}
+
+	return nil
+}
+
+// mayServeElsewhere reports whether member m may still be serving at an address other than the one in the join request.
+// A member that is cut off sends no renewals, so only the expiry of its lease proves that it has stopped.
+func (c *Cluster) mayServeElsewhere(m *ownership.Member, req *ownership.Join) bool {
+	if !m.Hosting || m.Suspended || m.Addrs.Gossip == req.Addrs.Gossip || c.absences.of(m).checkpointed {
+		return false
+	}
+
+	// A restart of all nodes does not wait: no earlier run is left, and the first leader knows of no lease.
+	survivors := slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool {
+		return g.Status.Live() && c.remembered.Members[g.Node].Start == g.Start
+	})
+	recent := c.leases.inherited.Load() || c.leases.RenewedSince(m, 0)
+
+	return (survivors || recent) && c.leases.MayServe(m, c.cfg.Clock())
+}
