@@ -40,33 +40,31 @@ type rewoundBody struct {
 
 // vet contacts the nodes that the data directory lists, to detect whether the directory is a copy. It runs before
 // gossip and Raft start, so that a copy can neither attract its original's traffic nor vote.
-func (b *branch) vet(ctx context.Context) error {
-	if err := b.findOriginal(ctx); err != nil {
+func (c *Cluster) vet(ctx context.Context) error {
+	if err := c.findOriginal(ctx); err != nil {
 		return err
 	}
 
-	if err := b.greetFormerPeers(ctx); err != nil {
+	if err := c.greetFormerPeers(ctx); err != nil {
 		return err
 	}
 
-	rival, superseded := b.supersededBy()
+	rival, superseded := c.branch.supersededBy()
 	if !superseded {
 		return nil
 	}
 
-	yielded, err := b.yield(ctx, rival, b.c.remembered)
+	yielded, err := c.yield(ctx, rival, c.remembered)
 	if yielded {
-		b.c.blank.Store(true)
-		b.reset()
+		c.blank.Store(true)
+		c.branch.reset()
 	}
 
 	return err
 }
 
 // findOriginal returns an error if another run of this node responds at the address that the directory records.
-func (b *branch) findOriginal(ctx context.Context) error {
-	c := b.c
-
+func (c *Cluster) findOriginal(ctx context.Context) error {
 	m := c.remembered.Members[c.id]
 	if m.Addrs.Data == "" || m.Addrs.Data == c.boundData().String() {
 		return nil
@@ -89,9 +87,7 @@ func (b *branch) findOriginal(ctx context.Context) error {
 
 // greetFormerPeers exchanges handshakes with the members that the directory names, until one confirms that this
 // branch is in service. It returns an error if a peer refuses the directory.
-func (b *branch) greetFormerPeers(ctx context.Context) error {
-	c := b.c
-
+func (c *Cluster) greetFormerPeers(ctx context.Context) error {
 	peers := slices.DeleteFunc(slices.Collect(maps.Values(c.remembered.Members)), func(m ownership.Member) bool { return m.Node == c.id })
 	rank := map[bool]int{true: 1}
 	slices.SortFunc(peers, func(x, y ownership.Member) int { // long-lived members have the longest timelines
@@ -115,7 +111,7 @@ func (b *branch) greetFormerPeers(ctx context.Context) error {
 				refusals[i] = err
 			}
 
-			if b.inService() {
+			if c.branch.inService() {
 				cancel()
 			}
 		})
@@ -129,9 +125,7 @@ func (b *branch) greetFormerPeers(ctx context.Context) error {
 // yield asks a node of another branch to record the loss of this branch, and then abandons this node's log. The loss
 // records keep the node's copies of shards from being deleted. It returns false, without an error, if it should be
 // retried.
-func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.Table) (yielded bool, _ error) {
-	c := b.c
-
+func (c *Cluster) yield(ctx context.Context, rival segue.NodeID, own *ownership.Table) (yielded bool, _ error) {
 	req := &rewoundBody{Start: c.start, Timeline: c.raft.Timeline()}
 
 	for id, s := range own.All() {
@@ -161,16 +155,14 @@ func (b *branch) yield(ctx context.Context, rival segue.NodeID, own *ownership.T
 	return true, nil
 }
 
-// watch stops this node if a branch that it meets after startup supersedes its own. It runs until ctx is done.
-func (b *branch) watch(ctx context.Context) {
-	c := b.c
-
+// watchBranches stops this node if a branch that it meets after startup supersedes its own. It runs until ctx is done.
+func (c *Cluster) watchBranches(ctx context.Context) {
 	var marked []uint64
 
 	for clock.Pause(ctx, branchEvery) {
-		marked = b.markCopies(ctx, marked)
+		marked = c.markCopies(ctx, marked)
 
-		rival, superseded := b.supersededBy()
+		rival, superseded := c.branch.supersededBy()
 		if !superseded {
 			continue
 		}
@@ -180,7 +172,7 @@ func (b *branch) watch(ctx context.Context) {
 			c.machine.View(func(t *ownership.Table) { own = t.Clone() })
 		}
 
-		yielded, err := b.yield(ctx, rival, own)
+		yielded, err := c.yield(ctx, rival, own)
 		if yielded {
 			err = fmt.Errorf("the cluster went back in time, and has recorded the loss; restart this node with the same data directory, "+
 				"which may hold newer state: %w", segue.ErrFenced)
@@ -197,8 +189,7 @@ func (b *branch) watch(ctx context.Context) {
 // markCopies has the leader commit a command without effect when gossip shows a second run of a live member. The log
 // of an idle cluster would otherwise remain a prefix of the log that its copies write. It returns the start tokens of
 // the runs for which that was done.
-func (b *branch) markCopies(ctx context.Context, marked []uint64) []uint64 {
-	c := b.c
+func (c *Cluster) markCopies(ctx context.Context, marked []uint64) []uint64 {
 	if !c.raft.IsLeader() {
 		return nil
 	}
@@ -210,7 +201,7 @@ func (b *branch) markCopies(ctx context.Context, marked []uint64) []uint64 {
 			continue
 		}
 
-		if original, live := b.incumbent(g.Node); live && original.GossipAddr != g.GossipAddr {
+		if original, live := c.branch.incumbent(g.Node); live && original.GossipAddr != g.GossipAddr {
 			copies = append(copies, g.Start)
 		}
 	}
@@ -226,7 +217,12 @@ func (b *branch) markCopies(ctx context.Context, marked []uint64) []uint64 {
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
 	defer cancel()
 
-	if _, err := c.proposeAsLeader(ctx, unchanged); err != nil {
+	entry, err := c.encode(unchanged)
+	if err == nil {
+		_, err = c.appendEntry(ctx, unchanged.Type(), entry)
+	}
+
+	if err != nil {
 		return marked
 	}
 
@@ -237,12 +233,10 @@ var opRewound = bareOp[rewoundBody]{code: codeRewound}
 
 // recordRewind handles opRewound. It believes only a member that has not joined since the histories diverged. Any
 // other sender ran on a copy, apart from this cluster.
-func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, req *rewoundBody) error {
-	c := b.c
-
+func (c *Cluster) recordRewind(ctx context.Context, from segue.NodeID, req *rewoundBody) error {
 	own, m := c.raft.Timeline(), c.record(from)
 	common := timeline.Common(own, req.Timeline)
-	member, live := b.incumbent(from)
+	member, live := c.branch.incumbent(from)
 
 	if !c.Leased() || timeline.Compare(own, req.Timeline) != timeline.Diverged || (live && member.Start != req.Start) {
 		return fmt.Errorf("%s cannot confirm that the cluster went back in time: %w", c.cfg.Name, segue.ErrRetry)
@@ -260,23 +254,21 @@ func (b *branch) recordRewind(ctx context.Context, from segue.NodeID, req *rewou
 	reports.SetLimit(maxDuties)
 
 	for id := range segue.ShardID(c.Shards()) {
-		reports.Go(func() error { return b.reportRewound(ctx, id, &m, slices.Contains(req.Owned, id)) })
+		reports.Go(func() error { return c.reportRewound(ctx, id, &m, slices.Contains(req.Owned, id)) })
 	}
 
 	if err := reports.Wait(); err != nil { // drop err's code, which could make the sender exit
 		return fmt.Errorf("record the losses: %s: %w", err.Error(), segue.ErrRetry)
 	}
 
-	b.readmit(req.Start)
+	c.branch.readmit(req.Start)
 
 	return nil
 }
 
 // reportRewound records that a shard may lack the writes of a lost branch. It records nothing if the shard is in a
 // shared store, or if witness, the node that reported the lost branch, owns the shard in both branches.
-func (b *branch) reportRewound(ctx context.Context, id segue.ShardID, witness *ownership.Member, owned bool) error {
-	c := b.c
-
+func (c *Cluster) reportRewound(ctx context.Context, id segue.ShardID, witness *ownership.Member, owned bool) error {
 	report := ownership.ReportLoss{
 		Shard: ownership.ShardEpoch{Shard: id}, Node: witness.Node, Inc: witness.Inc, Count: 1, Names: []string{string(coverage.Rewound)},
 	}

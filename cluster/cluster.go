@@ -48,6 +48,7 @@ type Cluster struct {
 	leases    *leases
 	holder    *lease.Holder
 	locks     locks
+	promise   promise
 	joiner    *joiner
 	profiles  profiles
 	lapse     lapse
@@ -56,11 +57,14 @@ type Cluster struct {
 	disks     disks
 	yielder   *yielder
 	branch    *branch
-	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.order]
+	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.holdOpens]
 
 	admissions admissions
 
 	handlers map[opcode]handler // read-only after New
+
+	// clockPeers lists the peers whose clocks a restarted sole voter has read, and is nil before that.
+	clockPeers atomic.Pointer[[]segue.NodeID]
 
 	remembered *ownership.Table // read-only table that the data directory held at startup
 
@@ -385,7 +389,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&lower, base, "data port", c.transport.Run)
 	run(&lower, base, "rpc", c.Peers.Run)
 
-	if err := c.branch.vet(ctx); err != nil {
+	if err := c.vet(ctx); err != nil {
 		errs <- fmt.Errorf("join: %w", errors.Join(err, c.gossip.Close()))
 
 		stop(err)
@@ -408,7 +412,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&upper, ctx, "checkpoints", forever(c.relayCheckpoints))
 	run(&upper, ctx, "removal", forever(c.watchRemoval))
 	run(&upper, ctx, "conditions", forever(c.watchConditions))
-	run(&upper, ctx, "branches", forever(c.branch.watch))
+	run(&upper, ctx, "branches", forever(c.watchBranches))
 	run(&upper, ctx, "process counts", forever(c.saveCounts))
 	run(&upper, ctx, "disk", forever(c.disks.remeasure))
 
@@ -446,7 +450,7 @@ func (c *Cluster) closed(errs chan error) error {
 	// reassigned without a timeout. A node that wrote a checkpoint leaves no proof, because its shards should wait
 	// for its return.
 	member := false
-	c.machine.View(func(t *ownership.Table) { member = t.Live(c.id, segue.Incarnation(c.inc.Load())) })
+	c.machine.View(func(t *ownership.Table) { member = t.Live(c.id, c.Inc()) })
 
 	return errors.Join(append(all, c.locks.release(member && !c.stop.Load().Returns()))...)
 }

@@ -81,7 +81,7 @@ func (c *Cluster) controlHandlers() map[opcode]handler {
 		opRestarted.handledBy(c.recordRestart),
 		opLeaderDied.handledBy(elector{c}.leaderDied),
 		opCampaign.handledBy(elector{c}.campaign),
-		opRewound.handledBy(c.branch.recordRewind),
+		opRewound.handledBy(c.recordRewind),
 		opProbeDisk.handledBy(c.disks.serveProbe),
 		opJoining.handledBy(c.serveJoining),
 		opMissing.handledBy(c.serveMissing),

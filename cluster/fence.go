@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"math"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
@@ -16,22 +15,14 @@ import (
 // must therefore be aborted first, and no Open command may start a session between the aborts and the Fence or
 // Join. The table cannot enforce that without a new type of command, so the leader does: it appends every entry.
 
-// allOpens is the full capacity of the semaphore [Cluster.opens]. Each Open command acquires 1, so acquiring
-// allOpens blocks them all.
-const allOpens = math.MaxInt64
-
 // order waits until cmd may be appended. The caller calls done when it has the outcome.
 func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func(), err error) {
-	if cmd.Type() == ownership.TypeOpen {
-		return c.holdOpens(ctx, 1)
-	}
-
 	source, ends := c.endsSource(cmd)
 	if !ends {
 		return func() {}, nil
 	}
 
-	done, err = c.holdOpens(ctx, allOpens)
+	done, err = c.holdOpens(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -64,14 +55,6 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 	}
 
 	return done, nil
-}
-
-func (c *Cluster) holdOpens(ctx context.Context, weight int64) (done func(), err error) {
-	if err := c.opens.Acquire(ctx, weight); err != nil {
-		return nil, fmt.Errorf("%w: %w", segue.ErrRetry, err)
-	}
-
-	return func() { c.opens.Release(weight) }, nil
 }
 
 // endsSource reports whether cmd ends a live incarnation that may have stored its shards, or whose former mirrors keep copies.
@@ -119,7 +102,7 @@ func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []owner
 // proposeAsLeader appends a command that depends on this leader's own observations. It never forwards the command,
 // because a later leader may know more.
 func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
-	entry, err := ownership.Encode(cmd, c.start, c.seq.Add(1))
+	entry, err := c.encode(cmd)
 	if err != nil {
 		return ownership.Result{}, fmt.Errorf("propose: %w", err)
 	}
@@ -137,4 +120,20 @@ var opPropose = op[proposeBody, ownership.Result]{code: codePropose}
 // serveProposal handles opPropose on the leader.
 func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *proposeBody) (*ownership.Result, error) {
 	return c.proposeHere(ctx, b.Entry)
+}
+
+// proposeHere appends an entry on this node, if it leads.
+func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Result, error) {
+	_, cmd, err := ownership.Decode(entry)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
+	}
+
+	done, err := c.order(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
+	return c.appendEntry(ctx, cmd.Type(), entry)
 }

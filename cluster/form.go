@@ -92,7 +92,7 @@ func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 // reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. With a shared
 // store there is no warning, because the store reports its own contents.
 func (j *joiner) reportEmptyStart(ctx context.Context) {
-	if j.cfg.JoinListsAll && !j.promise.founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
+	if j.cfg.JoinListsAll && !j.c.promise.founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
 		j.cfg.Logger.WarnContext(ctx, "found no node of an earlier cluster; the new cluster started empty")
 	}
 }
@@ -111,7 +111,7 @@ func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *promise
 // promiseTo makes a promise to the founder b.Node, or releases it if b.Ends is set.
 func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
 	if b.Ends {
-		j.promise.end(b)
+		j.c.promise.end(b)
 
 		return nil
 	}
@@ -128,7 +128,7 @@ func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
 		return fmt.Errorf("%s: %s: %w", j.cfg.Name, err.Error(), segue.ErrRetry)
 	}
 
-	given := j.promise.give(b)
+	given := j.c.promise.give(b)
 
 	switch given.Node {
 	case b.Node:
@@ -144,7 +144,7 @@ func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
 	}
 
 	if s.Node == given.Node && s.Virgin && s.Founder != given.Node {
-		j.promise.end(given)
+		j.c.promise.end(given)
 	}
 
 	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", j.id, given.Node, segue.ErrRetry)

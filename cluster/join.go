@@ -28,7 +28,6 @@ type joiner struct {
 	gossip *gossip.Gossip
 	raft   *consensus.Raft
 
-	promise  promise
 	request  joinRequest
 	admitted chan struct{} // receives a value when a leader has accepted the request
 	retry    chan struct{} // ends the pause between two attempts
@@ -42,8 +41,6 @@ type joiner struct {
 	seedProbe seedProbe
 
 	olderMember atomic.Pointer[segue.NodeName] // of a cluster that this run could not join; see [joiner.checkVersions]
-
-	witnesses atomic.Pointer[[]segue.NodeID] // nil until [joiner.readWitnesses] has run
 
 	whyMu sync.Mutex // guards the field below
 	why   error      // why this node has not joined yet
@@ -247,7 +244,7 @@ func (j *joiner) declareAutomatic(ctx context.Context, leader segue.NodeID) erro
 
 	cmds, _ := notes.Automatic.Of(j.c.start).Read(ownership.New()).Commands(notes.Marker{}) // a marker always encodes
 
-	entry, err := ownership.Encode(cmds[0], j.c.start, j.c.seq.Add(1))
+	entry, err := j.c.encode(cmds[0])
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 // readWitnesses reads the clocks of the peers that are running when a sole voter restarts. The peers need not be
 // members: when nodes stop one by one, only the last remains a member, and the others wait for it after they restart.
 func (j *joiner) readWitnesses(ctx context.Context) {
-	if !j.c.remembered.Formed() || j.witnesses.Load() != nil {
+	if !j.c.remembered.Formed() || j.c.clockPeers.Load() != nil {
 		return
 	}
 
@@ -107,22 +107,5 @@ func (j *joiner) readWitnesses(ctx context.Context) {
 	asking.Wait()
 
 	read = slices.DeleteFunc(read, segue.NodeID.IsZero)
-	j.witnesses.Store(&read)
-}
-
-// clockWitnesses returns the peers of [joiner.readWitnesses] that still run. It returns false while a restarted node has
-// neither looked for them nor joined.
-func (j *joiner) clockWitnesses() (running []segue.NodeID, known bool) {
-	read := j.witnesses.Load()
-	if read == nil {
-		return nil, !j.c.remembered.Formed() || j.c.Joined()
-	}
-
-	for _, id := range *read {
-		if m, ok := j.gossip.Lookup(id); ok && m.Status.Live() {
-			running = append(running, id)
-		}
-	}
-
-	return running, true
+	j.c.clockPeers.Store(&read)
 }

@@ -69,7 +69,7 @@ func (c *Cluster) awaitJoin(ctx context.Context) bool {
 
 // renew requests a lease, and reports whether the leader granted one that this node may already use.
 func (c *Cluster) renew(ctx context.Context) bool {
-	inc := segue.Incarnation(c.inc.Load())
+	inc := c.Inc()
 	changed := c.raft.LeaderChanged()
 	leader, ok := c.grantor()
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
@@ -13,6 +14,9 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
+// allOpens is the capacity of the semaphore of Open commands, of which each acquires 1.
+const allOpens = math.MaxInt64
+
 // Propose appends a command to the log through the leader and returns the result of applying
 // it. Commands are idempotent, so it retries while the outcome is unknown, until ctx is done
 // or this node has left.
@@ -21,7 +25,7 @@ import (
 // it matches [segue.ErrOutcomeUnknown], the entry may still be applied. Any other error means
 // that it was not written.
 func (c *Cluster) Propose(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
-	entry, err := ownership.Encode(cmd, c.start, c.seq.Add(1))
+	entry, err := c.encode(cmd)
 	if err != nil {
 		return ownership.Result{}, fmt.Errorf("propose: %w", err)
 	}
@@ -29,7 +33,7 @@ func (c *Cluster) Propose(ctx context.Context, cmd ownership.Command) (ownership
 	maybe := false // an earlier try may have been written
 
 	for {
-		r, err := c.proposeOnce(ctx, entry)
+		r, err := c.proposeOnce(ctx, cmd.Type(), entry)
 		if err == nil {
 			return *r, nil
 		}
@@ -49,10 +53,15 @@ func (c *Cluster) Propose(ctx context.Context, cmd ownership.Command) (ownership
 	}
 }
 
-// proposeOnce asks the node that is believed to lead.
-func (c *Cluster) proposeOnce(ctx context.Context, entry []byte) (*ownership.Result, error) {
-	if c.raft.IsLeader() {
-		return c.proposeHere(ctx, entry)
+// encode returns the log entry for a command of this node.
+func (c *Cluster) encode(cmd ownership.Command) ([]byte, error) {
+	return ownership.Encode(cmd, c.start, c.seq.Add(1))
+}
+
+// proposeOnce asks the node that is believed to lead. A Fence or a Join always takes the way of a request, whose handler orders it.
+func (c *Cluster) proposeOnce(ctx context.Context, typ ownership.Type, entry []byte) (*ownership.Result, error) {
+	if c.raft.IsLeader() && typ != ownership.TypeFence && typ != ownership.TypeJoin {
+		return c.appendEntry(ctx, typ, entry)
 	}
 
 	leader, ok := c.raft.Leader()
@@ -68,18 +77,15 @@ func (c *Cluster) proposeOnce(ctx context.Context, entry []byte) (*ownership.Res
 	return &r, nil
 }
 
-// proposeHere appends an entry on this node, if it leads.
-func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Result, error) {
-	_, cmd, err := ownership.Decode(entry)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
+// appendEntry appends an entry on this node, if it leads. An Open waits while [Cluster.holdOpens] is in effect.
+func (c *Cluster) appendEntry(ctx context.Context, typ ownership.Type, entry []byte) (*ownership.Result, error) {
+	if typ == ownership.TypeOpen {
+		done, err := c.acquireOpens(ctx, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 	}
-
-	done, err := c.order(ctx, cmd)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
 
 	_, v, err := c.raft.Propose(ctx, entry)
 	if err != nil {
@@ -96,6 +102,19 @@ func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Res
 	}
 
 	return &a.Result, nil
+}
+
+// holdOpens keeps this leader from appending an Open until the caller calls done.
+func (c *Cluster) holdOpens(ctx context.Context) (done func(), err error) {
+	return c.acquireOpens(ctx, allOpens)
+}
+
+func (c *Cluster) acquireOpens(ctx context.Context, weight int64) (done func(), err error) {
+	if err := c.opens.Acquire(ctx, weight); err != nil {
+		return nil, fmt.Errorf("%w: %w", segue.ErrRetry, err)
+	}
+
+	return func() { c.opens.Release(weight) }, nil
 }
 
 // recordBuild returns the release of a build, once the log has recorded it.

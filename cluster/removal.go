@@ -23,7 +23,7 @@ func (c *Cluster) watchRemoval(ctx context.Context) {
 	last := time.Now()
 
 	for clock.Pause(ctx, removalEvery) {
-		if _, led := c.raft.Leader(); led || c.inc.Load() == 0 || c.stop.Load().MayBeGone() {
+		if _, led := c.raft.Leader(); led || !c.Joined() || c.stop.Load().MayBeGone() {
 			last = time.Now()
 		}
 
@@ -44,7 +44,7 @@ func (c *Cluster) removed(err error) bool {
 	}
 
 	c.onFatal(fmt.Errorf("node %s, incarnation %d, was fenced by the cluster while it was partitioned: %w",
-		c.id, c.inc.Load(), segue.ErrFenced))
+		c.id, c.Inc(), segue.ErrFenced))
 
 	return true
 }

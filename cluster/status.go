@@ -30,7 +30,7 @@ func (c *Cluster) Status() Status {
 		Node: c.id, Name: c.cfg.Name.String(), Start: c.start, Cluster: id, Generation: generation,
 		Virgin: !c.raft.HasState(), Expect: uint8(c.cfg.Expect),
 		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1, Time: c.cfg.Time.Read(),
-		Founder: c.joiner.promise.founder(), SlowestWrite: c.disks.reported(),
+		Founder: c.promise.founder(), SlowestWrite: c.disks.reported(),
 	}
 	if leader == c.id {
 		s.SlowestWrite = max(s.SlowestWrite, c.disks.slowest.Load())
@@ -118,4 +118,21 @@ func (c *Cluster) serveLogEnd(context.Context, segue.NodeID, *struct{}) (*logEnd
 	end, err := c.raft.LogEnd()
 
 	return (*logEndBody)(&end), err
+}
+
+// clockWitnesses returns the peers whose clocks a restarted sole voter has read, and that still run. It returns false
+// while a restarted node has neither looked for them nor joined.
+func (c *Cluster) clockWitnesses() (running []segue.NodeID, known bool) {
+	read := c.clockPeers.Load()
+	if read == nil {
+		return nil, !c.remembered.Formed() || c.Joined()
+	}
+
+	for _, id := range *read {
+		if m, ok := c.gossip.Lookup(id); ok && m.Status.Live() {
+			running = append(running, id)
+		}
+	}
+
+	return running, true
 }

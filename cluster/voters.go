@@ -141,7 +141,7 @@ func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
 
 	// A restarted sole voter would be a majority by itself, although the nodes that wait to join have clocks too.
 	if len(others) < 2 {
-		witnesses, known := v.c.joiner.clockWitnesses()
+		witnesses, known := v.c.clockWitnesses()
 		if !known && len(others) == 0 {
 			return
 		}
