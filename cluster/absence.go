@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -81,7 +82,7 @@ func (c *Cluster) relayCheckpoints(ctx context.Context) {
 			}
 
 			if m := c.record(g.Node); m.Start == g.Start && !m.Fenced {
-				if err := c.reportCheckpoint(ctx, leader, &nodeBody{Node: m.Node, Inc: m.Inc, Start: m.Start}); err != nil {
+				if err := c.reportCheckpoint(ctx, leader, &request.NodeBody{Node: m.Node, Inc: m.Inc, Start: m.Start}); err != nil {
 					c.cfg.Logger.DebugContext(ctx, "failed to report a checkpoint", "node", m.Name, "err", err)
 				}
 			}
@@ -91,11 +92,9 @@ func (c *Cluster) relayCheckpoints(ctx context.Context) {
 
 // reportCheckpoint tells the leader that incarnation b.Inc has written a checkpoint. The field b.Start is that
 // node's latest start token, as far as this node knows.
-func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *nodeBody) error {
+func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *request.NodeBody) error {
 	ctx, cancel := c.withCommits(ctx, dutyTimeout, fenceCommits)
 	defer cancel()
 
-	return opCheckpointed.tell(ctx, c, leader, b)
+	return request.OpCheckpointed.Tell(ctx, c, leader, b)
 }
-
-var opCheckpointed = bareOp[nodeBody]{code: codeCheckpointed}

@@ -9,16 +9,15 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
-var opJoin = op[ownership.Join, segue.Incarnation]{code: codeJoin}
-
-// serveJoin handles opJoin on the leader.
+// serveJoin handles [request.OpJoin] on the leader.
 func (c *Cluster) serveJoin(ctx context.Context, from segue.NodeID, req *ownership.Join) (*segue.Incarnation, error) {
-	if err := checkSender(from, req.Node); err != nil {
+	if err := request.CheckSender(from, req.Node); err != nil {
 		return nil, err
 	}
 
@@ -161,11 +160,8 @@ func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
 	return holder
 }
 
-// opClaim returns the release of a build, or "" if the leader first needs [claimBody].Former.
-var opClaim = op[claimBody, string]{code: codeClaim}
-
-// serveClaim handles opClaim on the leader.
-func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *claimBody) (*string, error) {
+// serveClaim handles [request.OpClaim] on the leader.
+func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *request.ClaimBody) (*string, error) {
 	if !c.leadsWithLog() { // a table that lacks entries would show a name as free
 		return nil, segue.ErrNoLeader
 	}

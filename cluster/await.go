@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/placement"
@@ -11,8 +12,8 @@ import (
 
 const reasonCheckpoint = "stopped with a checkpoint"
 
-// checkpointed handles opCheckpointed on the leader.
-func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
+// checkpointed handles [request.OpCheckpointed] on the leader.
+func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *request.NodeBody) error {
 	if err := c.confirmTable(ctx); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/timeline"
 	"github.com/segue-cluster/segue/internal/net/transport"
@@ -36,7 +37,7 @@ type branchReport struct {
 
 // branchOf returns the report in a peer's handshake, or false if the handshake had no room for one.
 func branchOf(peer *transport.Intro) (s branchReport, stated bool) {
-	if b, sent := peer.Ext[extBranch]; !sent || wire.UnmarshalOpen(b, &s, controlLimits()) != nil {
+	if b, sent := peer.Ext[extBranch]; !sent || wire.UnmarshalOpen(b, &s, request.Limits()) != nil {
 		return branchReport{}, false
 	}
 

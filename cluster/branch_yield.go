@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/timeline"
@@ -28,15 +29,8 @@ const (
 	maxGreeted      = 8
 
 	branchEvery    = time.Second      // interval between checks for other branches
-	rewoundTimeout = 30 * time.Second // limits opRewound, which appends an entry for each shard
+	rewoundTimeout = 30 * time.Second // limits request.OpRewound, which appends an entry for each shard
 )
-
-// rewoundBody is the request of opRewound. It is part of the wire format.
-type rewoundBody struct {
-	Start    uint64            `msgpack:"s"`
-	Timeline timeline.Timeline `msgpack:"t"`
-	Owned    []segue.ShardID   `msgpack:"o"` // the sender's shards, according to its own log
-}
 
 // vet contacts the nodes that the data directory lists, to detect whether the directory is a copy. It runs before
 // gossip and Raft start, so that a copy can neither attract its original's traffic nor vote.
@@ -126,7 +120,7 @@ func (c *Cluster) greetFormerPeers(ctx context.Context) error {
 // records keep the node's copies of shards from being deleted. It returns false, without an error, if it should be
 // retried.
 func (c *Cluster) yield(ctx context.Context, rival segue.NodeID, own *ownership.Table) (yielded bool, _ error) {
-	req := &rewoundBody{Start: c.start, Timeline: c.raft.Timeline()}
+	req := &request.RewoundBody{Start: c.start, Timeline: c.raft.Timeline()}
 
 	for id, s := range own.All() {
 		if s.Owner == c.id {
@@ -137,7 +131,7 @@ func (c *Cluster) yield(ctx context.Context, rival segue.NodeID, own *ownership.
 	ctx, cancel := c.withCommits(ctx, rewoundTimeout, fenceCommits)
 	defer cancel()
 
-	switch err := opRewound.tell(ctx, c, rival, req); {
+	switch err := request.OpRewound.Tell(ctx, c, rival, req); {
 	case errors.Is(err, segue.ErrFenced) && !c.Joined():
 		return false, err
 	case err != nil: // a refusal is not fatal to a member, whose own branch may only lack a quorum
@@ -229,11 +223,9 @@ func (c *Cluster) markCopies(ctx context.Context, marked []uint64) []uint64 {
 	return copies
 }
 
-var opRewound = bareOp[rewoundBody]{code: codeRewound}
-
-// recordRewind handles opRewound. It believes only a member that has not joined since the histories diverged. Any
+// recordRewind handles [request.OpRewound]. It believes only a member that has not joined since the histories diverged. Any
 // other sender ran on a copy, apart from this cluster.
-func (c *Cluster) recordRewind(ctx context.Context, from segue.NodeID, req *rewoundBody) error {
+func (c *Cluster) recordRewind(ctx context.Context, from segue.NodeID, req *request.RewoundBody) error {
 	own, m := c.raft.Timeline(), c.record(from)
 	common := timeline.Common(own, req.Timeline)
 	member, live := c.branch.incumbent(from)

@@ -9,10 +9,9 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
 // A RebuiltError ends a node whose build is another release than its name says. The node has not served anything.
@@ -26,21 +25,13 @@ func (e *RebuiltError) Error() string {
 	return "the cluster knows another build of this version, so this one is release " + e.Release
 }
 
-// A claimBody is part of the wire format.
-type claimBody struct {
-	Claim   builds.Claim      `msgpack:"c"`
-	Storage ownership.Storage `msgpack:"s"`
-	Read    bool              `msgpack:"r"` // the sender has read Former in its shared store
-	Former  []notes.Built     `msgpack:"f"`
-}
-
 // claimName asks the leader whether the node's build may join under its name.
 func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 	if j.claimed {
 		return nil
 	}
 
-	release, err := opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
+	release, err := request.OpClaim.Ask(ctx, j.c, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
@@ -51,7 +42,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
 		}
 
-		release, err = opClaim.ask(ctx, j.c, leader, &claimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
+		release, err = request.OpClaim.Ask(ctx, j.c, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
 	}
 
 	return j.acceptName(release, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/internal/precedence"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/fitness"
@@ -61,7 +62,7 @@ type Cluster struct {
 
 	admissions admissions
 
-	handlers map[opcode]handler // read-only after New
+	mux request.Mux // read-only after New
 
 	// clockPeers lists the peers whose clocks a restarted sole voter has read, and is nil before that.
 	clockPeers atomic.Pointer[[]segue.NodeID]
@@ -232,7 +233,8 @@ func (c *Cluster) assemble() error {
 	}
 
 	c.joiner = newJoiner(c)
-	c.handlers = c.controlHandlers()
+	c.mux = request.Mux{}
+	c.handleRequests()
 
 	return nil
 }

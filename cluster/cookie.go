@@ -9,21 +9,16 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/cookie"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
-// cookieBody asks a node to perform one step of a cookie rotation.
-type cookieBody struct {
-	Step cookie.Step `msgpack:"s"`
-	Key  string      `msgpack:"k"` // id of the new keys
-}
-
 // Cookies asks all members and live nodes which cookies they use and accept, by key ID.
 func (c *Cluster) Cookies(ctx context.Context) []cookie.Node {
-	return c.askCookies(ctx, &cookieBody{}, nil)
+	return c.askCookies(ctx, &request.CookieBody{}, nil)
 }
 
 // RotateCookie performs the next step of a cookie rotation on every node, and returns that step and the nodes'
@@ -34,7 +29,7 @@ func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (co
 	active := false
 	c.machine.View(func(t *ownership.Table) { _, active = t.Active() })
 
-	nodes := c.askCookies(ctx, &cookieBody{}, without)
+	nodes := c.askCookies(ctx, &request.CookieBody{}, without)
 	if active {
 		return 0, nodes, fmt.Errorf("a rollout is running: wait for it to finish, or abort it: %w", segue.ErrRefused)
 	}
@@ -48,7 +43,7 @@ func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (co
 		return step, nodes, nil
 	}
 
-	nodes = c.askCookies(ctx, &cookieBody{Step: step, Key: key}, without)
+	nodes = c.askCookies(ctx, &request.CookieBody{Step: step, Key: key}, without)
 	c.cfg.Logger.InfoContext(ctx, "cookie rotation step", "step", step.String(), "key", key)
 
 	if err := cookie.Made(step, key, nodes); err != nil {
@@ -59,7 +54,7 @@ func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (co
 }
 
 // askCookies sends body concurrently to all members and live nodes, except those listed in but.
-func (c *Cluster) askCookies(ctx context.Context, body *cookieBody, but []segue.NodeID) []cookie.Node {
+func (c *Cluster) askCookies(ctx context.Context, body *request.CookieBody, but []segue.NodeID) []cookie.Node {
 	names := map[segue.NodeID]string{}
 
 	for _, m := range c.gossip.Members() {
@@ -109,9 +104,9 @@ func (c *Cluster) askCookies(ctx context.Context, body *cookieBody, but []segue.
 
 // askCookie sends body to one node. It retries if the connection breaks, because the last step closes the
 // connections that were made with the old cookie.
-func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *cookieBody) cookie.Node {
+func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *request.CookieBody) cookie.Node {
 	for {
-		n, err := opCookie.ask(ctx, c, id, body)
+		n, err := request.OpCookie.Ask(ctx, c, id, body)
 		if err == nil {
 			return n
 		}
@@ -122,11 +117,9 @@ func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *cookieBo
 	}
 }
 
-var opCookie = op[cookieBody, cookie.Node]{code: codeCookie}
-
 // changeCookie performs a rotation step on this node and returns the resulting state. The zero step changes
 // nothing.
-func (c *Cluster) changeCookie(ctx context.Context, _ segue.NodeID, b *cookieBody) (*cookie.Node, error) {
+func (c *Cluster) changeCookie(ctx context.Context, _ segue.NodeID, b *request.CookieBody) (*cookie.Node, error) {
 	if c.cfg.Cookies == nil {
 		return nil, fmt.Errorf("this node has no cookie file: %w", segue.ErrUnsupported)
 	}

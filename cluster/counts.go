@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -42,7 +43,7 @@ type savedCounts struct {
 func (s *savedCounts) read(dir string) error {
 	b, err := os.ReadFile(filepath.Clean(filepath.Join(dir, countsFile)))
 	if err == nil {
-		err = wire.UnmarshalOpen(b, s, controlLimits())
+		err = wire.UnmarshalOpen(b, s, request.Limits())
 	}
 
 	if err != nil {
@@ -99,7 +100,7 @@ func (c *Cluster) loadCounts() {
 		// Drop zero counts from before a recovery from quorum loss. The shard may have got its first process
 		// since, and the recovery may have lost the log entry that says so.
 		if n > 0 || saved.Generation == generation {
-			last.Shards = append(last.Shards, countBody{Shard: shard, Processes: n})
+			last.Shards = append(last.Shards, request.CountBody{Shard: shard, Processes: n})
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -35,12 +36,12 @@ func (w witness) watch(ctx context.Context) {
 			return
 		}
 
-		var here []nodeBody
+		var here []request.NodeBody
 
 		w.c.machine.View(func(t *ownership.Table) {
 			for id, m := range t.Members {
 				if id != w.c.id && m.Host == boot && !m.Fenced {
-					here = append(here, nodeBody{Node: id, Inc: m.Inc, Start: m.Start})
+					here = append(here, request.NodeBody{Node: id, Inc: m.Inc, Start: m.Start})
 				}
 			}
 		})
@@ -55,7 +56,7 @@ func (w witness) watch(ctx context.Context) {
 
 // isDead reports whether a node's liveness lock proves its death. The lock's directory depends on the cookie, so
 // isDead checks the directories of every cookie that this node accepts.
-func (w witness) isDead(ctx context.Context, m *nodeBody) bool {
+func (w witness) isDead(ctx context.Context, m *request.NodeBody) bool {
 	if w.c.locks.simulated != nil {
 		return w.c.locks.simulated.LockReleased(m.Start)
 	}
@@ -74,7 +75,7 @@ func (w witness) isDead(ctx context.Context, m *nodeBody) bool {
 	return false
 }
 
-func (w witness) certify(ctx context.Context, m *nodeBody) {
+func (w witness) certify(ctx context.Context, m *request.NodeBody) {
 	elector(w).replaceDead(ctx, m)
 
 	leader, ok := w.c.raft.Leader()
@@ -85,24 +86,20 @@ func (w witness) certify(ctx context.Context, m *nodeBody) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	if err := opCertify.tell(ctx, w.c, leader, m); err != nil {
+	if err := request.OpCertify.Tell(ctx, w.c, leader, m); err != nil {
 		w.c.cfg.Logger.DebugContext(ctx, "failed to confirm a peer's death", "node", m.Node, "err", err)
 	}
 }
 
-var opCertify = bareOp[nodeBody]{code: codeCertify}
-
-// recordDeath handles opCertify on the leader.
-func (c *Cluster) recordDeath(_ context.Context, _ segue.NodeID, b *nodeBody) error {
+// recordDeath handles [request.OpCertify] on the leader.
+func (c *Cluster) recordDeath(_ context.Context, _ segue.NodeID, b *request.NodeBody) error {
 	defer wake(c.wakeDuties)
 
 	return c.leases.Certify(b.Node, b.Inc)
 }
 
-var opRestarted = op[nodeBody, struct{}]{code: codeRestarted}
-
-// recordRestart handles opRestarted on the leader.
-func (c *Cluster) recordRestart(_ context.Context, _ segue.NodeID, b *nodeBody) (*struct{}, error) {
+// recordRestart handles [request.OpRestarted] on the leader.
+func (c *Cluster) recordRestart(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*struct{}, error) {
 	c.leases.Superseded(b.Node, b.Inc)
 
 	return &struct{}{}, nil

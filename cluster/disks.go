@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
@@ -96,26 +97,19 @@ func (d *disks) remeasure(ctx context.Context) {
 	}
 }
 
-// diskBody answers opProbeDisk. It is part of the wire format.
-type diskBody struct {
-	Write int64 `msgpack:"w"` // milliseconds
-}
-
-var opProbeDisk = op[struct{}, diskBody]{code: codeProbeDisk, decode: ignoreBody}
-
-// serveProbe handles opProbeDisk.
-func (d *disks) serveProbe(ctx context.Context, _ segue.NodeID, _ *struct{}) (*diskBody, error) {
+// serveProbe handles [request.OpProbeDisk].
+func (d *disks) serveProbe(ctx context.Context, _ segue.NodeID, _ *struct{}) (*request.DiskBody, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
 	took, err := d.store.Probe(ctx)
 
-	return &diskBody{Write: took.Milliseconds()}, err
+	return &request.DiskBody{Write: took.Milliseconds()}, err
 }
 
 // probeDisk returns how long a write takes on another node.
 func (c *Cluster) probeDisk(ctx context.Context, id segue.NodeID) (time.Duration, error) {
-	b, err := opProbeDisk.ask(ctx, c, id, &struct{}{})
+	b, err := request.OpProbeDisk.Ask(ctx, c, id, &struct{}{})
 
 	return time.Duration(b.Write) * time.Millisecond, err
 }

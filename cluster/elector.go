@@ -7,17 +7,13 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
 
 // canvassTimeout limits each request that prepares an early election.
 const canvassTimeout = 200 * time.Millisecond
-
-// campaignBody is the request of opCampaign. It is part of the wire format.
-type campaignBody struct {
-	Term uint64 `msgpack:"t"` // the term of the leader to replace
-}
 
 // An elector starts an election for a failed leader before Raft's own timeout does. The safety of leases does not
 // depend on it: each grant checks the term, and a new leader measures silence from its election. If the elector fails,
@@ -43,17 +39,15 @@ func (e elector) watch(ctx context.Context) {
 	}
 }
 
-var opLeaderDied = op[nodeBody, struct{}]{code: codeLeaderDied}
-
-// leaderDied handles opLeaderDied.
-func (e elector) leaderDied(ctx context.Context, _ segue.NodeID, dead *nodeBody) (*struct{}, error) {
+// leaderDied handles [request.OpLeaderDied].
+func (e elector) leaderDied(ctx context.Context, _ segue.NodeID, dead *request.NodeBody) (*struct{}, error) {
 	e.replaceDead(ctx, dead)
 
 	return &struct{}{}, nil
 }
 
 // replaceDead starts an election if the leader is a run of a node that is confirmed dead.
-func (e elector) replaceDead(ctx context.Context, dead *nodeBody) {
+func (e elector) replaceDead(ctx context.Context, dead *request.NodeBody) {
 	term := e.c.raft.Term()
 	if leader, _ := e.c.raft.Leader(); leader != dead.Node || e.c.record(leader).Start != dead.Start {
 		return
@@ -90,7 +84,7 @@ func (e elector) replace(ctx context.Context, leader segue.NodeID, term uint64, 
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
 	defer cancel()
 
-	err := opCampaign.tell(ctx, e.c, willing[0].Node, &campaignBody{Term: term}) // every other voter would accept its log
+	err := request.OpCampaign.Tell(ctx, e.c, willing[0].Node, &request.CampaignBody{Term: term}) // every other voter would accept its log
 	e.c.cfg.Logger.DebugContext(ctx, "requested an early election", "candidate", willing[0].Name, "term", term, "err", err)
 }
 
@@ -105,7 +99,7 @@ func (e elector) canvass(ctx context.Context, voters []segue.NodeID) []survivor 
 
 	for i, id := range voters {
 		asking.Go(func() {
-			end, err := opLogEnd.ask(ctx, e.c, id, &struct{}{})
+			end, err := request.OpLogEnd.Ask(ctx, e.c, id, &struct{}{})
 			if err != nil {
 				return
 			}
@@ -121,10 +115,8 @@ func (e elector) canvass(ctx context.Context, voters []segue.NodeID) []survivor 
 	return slices.DeleteFunc(answers, func(v survivor) bool { return v.Node.IsZero() })
 }
 
-var opCampaign = bareOp[campaignBody]{code: codeCampaign}
-
-// campaign handles opCampaign.
-func (e elector) campaign(ctx context.Context, _ segue.NodeID, b *campaignBody) error {
+// campaign handles [request.OpCampaign].
+func (e elector) campaign(ctx context.Context, _ segue.NodeID, b *request.CampaignBody) error {
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
 	defer cancel()
 

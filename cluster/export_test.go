@@ -5,3 +5,6 @@ func (c *Cluster) Impersonate(version string, protocol uint16) {
 	c.protocols = protocolRange{min: 1, max: protocol, build: version}
 	c.refreshMeta()
 }
+
+// Unserved returns the numbers of the operations that have no handler.
+func (c *Cluster) Unserved() []int { return c.mux.Unserved() }

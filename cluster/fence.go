@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
@@ -115,10 +116,8 @@ func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (o
 	return *r, nil
 }
 
-var opPropose = op[proposeBody, ownership.Result]{code: codePropose}
-
-// serveProposal handles opPropose on the leader.
-func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *proposeBody) (*ownership.Result, error) {
+// serveProposal handles [request.OpPropose] on the leader.
+func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *request.ProposeBody) (*ownership.Result, error) {
 	return c.proposeHere(ctx, b.Entry)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -31,7 +32,7 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	for {
 		err := error(segue.ErrNoLeader)
 		if leader, led := c.raft.Leader(); led {
-			err = opForceLeave.tell(ctx, c, leader, &nodeBody{Node: node, Inc: inc})
+			err = request.OpForceLeave.Tell(ctx, c, leader, &request.NodeBody{Node: node, Inc: inc})
 		}
 
 		if again := errors.Is(err, segue.ErrNoLeader) || errors.Is(err, segue.ErrRetry); !again || !clock.Pause(ctx, retryPause) {
@@ -50,11 +51,9 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	return nil
 }
 
-var opForceLeave = bareOp[nodeBody]{code: codeForceLeave}
-
 // forceLeave handles [Cluster.ForceLeave] on the leader. A node cannot serve after its lease has expired, so its
 // death need not be confirmed.
-func (c *Cluster) forceLeave(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
+func (c *Cluster) forceLeave(ctx context.Context, _ segue.NodeID, b *request.NodeBody) error {
 	var (
 		m     ownership.Member
 		known bool

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -97,11 +98,9 @@ func (j *joiner) reportEmptyStart(ctx context.Context) {
 	}
 }
 
-var opPromise = bareOp[promiseBody]{code: codePromise}
-
 // askedPromise answers a node that wants to form a cluster.
-func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *promiseBody) error {
-	if err := checkSender(from, b.Node); err != nil {
+func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *request.PromiseBody) error {
+	if err := request.CheckSender(from, b.Node); err != nil {
 		return err
 	}
 
@@ -109,7 +108,7 @@ func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *promise
 }
 
 // promiseTo makes a promise to the founder b.Node, or releases it if b.Ends is set.
-func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
+func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 	if b.Ends {
 		j.c.promise.end(b)
 
@@ -152,7 +151,7 @@ func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
 
 // promises collects a promise from each candidate in ids, which begins with this node.
 func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
-	b := promiseBody{Node: j.id, Try: j.c.seq.Add(1)}
+	b := request.PromiseBody{Node: j.id, Try: j.c.seq.Add(1)}
 
 	for i, id := range ids {
 		err := j.askPromise(ctx, id, b)
@@ -171,9 +170,9 @@ func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
 	return nil
 }
 
-func (j *joiner) askPromise(ctx context.Context, id segue.NodeID, b promiseBody) error {
+func (j *joiner) askPromise(ctx context.Context, id segue.NodeID, b request.PromiseBody) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	return opPromise.tell(ctx, j.c, id, &b)
+	return request.OpPromise.Tell(ctx, j.c, id, &b)
 }

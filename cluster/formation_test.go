@@ -217,3 +217,14 @@ func TestNodeOfAnOldVersion(t *testing.T) {
 		}
 	})
 }
+
+// The compiler cannot tell that an operation lacks a handler.
+func TestEveryOperationHasAHandler(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		if codes := simulated(t).found(t, cluster.Config{Keys: keys(t)}).Unserved(); len(codes) > 0 {
+			t.Errorf("the operations %v have no handler", codes)
+		}
+	})
+}

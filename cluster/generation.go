@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/precedence"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -21,11 +22,6 @@ const (
 	generationTimeout = 30 * time.Second // for one attempt to learn the first generation
 	generationRetry   = time.Second
 )
-
-// generationBody answers opGeneration.
-type generationBody struct {
-	First uint64 `msgpack:"g"`
-}
 
 // writeGenesis makes one attempt to append the first entry of a new cluster. It runs on the leader.
 func (w *work) writeGenesis(ctx context.Context) {
@@ -81,7 +77,7 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 			continue
 		}
 
-		b, err := opGeneration.ask(ctx, c, m.Node, &struct{}{})
+		b, err := request.OpGeneration.Ask(ctx, c, m.Node, &struct{}{})
 		if err == nil {
 			return b.First, nil
 		}
@@ -92,17 +88,15 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 	return 1, errors.Join(errs...)
 }
 
-var opGeneration = op[struct{}, generationBody]{code: codeGeneration, decode: ignoreBody}
-
-// serveGeneration answers opGeneration.
-func (c *Cluster) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct{}) (*generationBody, error) {
+// serveGeneration answers [request.OpGeneration].
+func (c *Cluster) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct{}) (*request.GenerationBody, error) {
 	if c.cfg.FirstGeneration == nil {
 		return nil, fmt.Errorf("this node has no shared store: %w", segue.ErrUnsupported)
 	}
 
 	first, err := c.firstGeneration(ctx)
 
-	return &generationBody{First: first}, err
+	return &request.GenerationBody{First: first}, err
 }
 
 // firstOwners returns the hosts that may receive the shards of a new cluster. They have its [firstStorage], because

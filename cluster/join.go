@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -188,7 +189,7 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", segue.ErrStopping)
 	}
 
-	inc, err := opJoin.ask(ask, j.c, leader, &req)
+	inc, err := request.OpJoin.Ask(ask, j.c, leader, &req)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -249,7 +250,7 @@ func (j *joiner) declareAutomatic(ctx context.Context, leader segue.NodeID) erro
 		return err
 	}
 
-	r, err := opPropose.ask(ctx, j.c, leader, &proposeBody{Entry: entry})
+	r, err := request.OpPropose.Ask(ctx, j.c, leader, &request.ProposeBody{Entry: entry})
 	if err == nil && slices.ContainsFunc(r.Verdicts, func(v ownership.Verdict) bool { return v.Refusal == ownership.RefusedUnformed }) {
 		return fmt.Errorf("the cluster is still forming: %w", segue.ErrRetry)
 	}
@@ -303,7 +304,7 @@ func (j *joiner) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) e
 		return nil
 	}
 
-	return j.c.reportCheckpoint(ctx, leader, &nodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.start})
+	return j.c.reportCheckpoint(ctx, leader, &request.NodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.start})
 }
 
 // errSuperseded keeps a node from joining until it has given up its branch.

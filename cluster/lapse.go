@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -82,7 +83,7 @@ func (c *Cluster) explainLapse(ctx context.Context, limit time.Duration) time.Du
 // mustYield reports whether a mirror should take over a shard of this node: the node is sick, or its log has stalled before the
 // entry that made it the owner.
 func (c *Cluster) mustYield() bool {
-	var told yieldBody
+	var told request.YieldBody
 	if grant := c.lastGrant.Load(); grant != nil && !c.record(c.id).Suspended { // then the local table is newer
 		told = grant.Yield
 	}
@@ -94,14 +95,8 @@ func (c *Cluster) mustYield() bool {
 	return told.Possible || c.yieldOf(c.id, nil).Possible
 }
 
-// yieldBody tells a node what the leader's table says about its shards. Its own table may be stale. It is part of the wire format.
-type yieldBody struct {
-	Possible   bool `msgpack:"p,omitempty"` // a mirror or standby can take over one of them
-	Unreported bool `msgpack:"u,omitempty"` // the node's renewal did not list such a shard
-}
-
 // yieldOf describes the shards of an owner that has reported some counts.
-func (c *Cluster) yieldOf(owner segue.NodeID, counts []countBody) (y yieldBody) {
+func (c *Cluster) yieldOf(owner segue.NodeID, counts []request.CountBody) (y request.YieldBody) {
 	listed := make(map[segue.ShardID]bool, len(counts))
 	for _, count := range counts {
 		listed[count.Shard] = true

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -60,7 +61,7 @@ func (c *Cluster) awaitJoin(ctx context.Context) bool {
 
 		if leader, led := c.raft.Leader(); led && c.disks.own() >= slowWrite {
 			ask, cancel := context.WithTimeout(ctx, askTimeout)
-			_ = opJoining.tell(ask, c, leader, &nodeBody{Node: c.id, Start: c.start}) // at worst, the node is suspended and resumed
+			_ = request.OpJoining.Tell(ask, c, leader, &request.NodeBody{Node: c.id, Start: c.start}) // at worst, the node is suspended and resumed
 
 			cancel()
 		}
@@ -99,7 +100,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 
 	err := c.reportProfile(ctx, leader)
 	if err == nil {
-		grant.grantBody, err = opRenew.ask(ctx, c, leader, body)
+		grant.GrantBody, err = request.OpRenew.Ask(ctx, c, leader, body)
 	}
 
 	if err != nil {
@@ -147,11 +148,11 @@ func (c *Cluster) grantor() (leader segue.NodeID, known bool) {
 }
 
 // renewal returns this node's request for a lease, with its report on its shards.
-func (c *Cluster) renewal(ctx context.Context) *renewBody {
-	body := &renewBody{Node: c.id, Inc: c.Inc()}
+func (c *Cluster) renewal(ctx context.Context) *request.RenewBody {
+	body := &request.RenewBody{Node: c.id, Inc: c.Inc()}
 
 	for shard, n := range c.cfg.Counts() {
-		body.Counts = append(body.Counts, countBody{Shard: shard, Processes: n})
+		body.Counts = append(body.Counts, request.CountBody{Shard: shard, Processes: n})
 	}
 
 	if c.cfg.Kept != nil {

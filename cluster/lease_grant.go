@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -57,7 +58,7 @@ func (l *leases) forget(t *ownership.Table) {
 
 // renew grants a lease, which the node may use once its own log has reached the returned index. It first waits for
 // a fresh confirmation that this node leads and has applied every fence of former leaders.
-func (l *leases) renew(ctx context.Context, from segue.NodeID, b *renewBody) (after uint64, err error) {
+func (l *leases) renew(ctx context.Context, from segue.NodeID, b *request.RenewBody) (after uint64, err error) {
 	if b.Node != from {
 		return 0, fmt.Errorf("node %s tried to renew the lease of node %s: %w", from, b.Node, segue.ErrBadRequest)
 	}
@@ -73,7 +74,7 @@ func (l *leases) renew(ctx context.Context, from segue.NodeID, b *renewBody) (af
 	return after, err
 }
 
-func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err error) {
+func (l *leases) grantTo(t *ownership.Table, b *request.RenewBody) (after uint64, err error) {
 	if !t.Live(b.Node, b.Inc) {
 		return 0, fmt.Errorf("node %s, incarnation %d: %w", b.Node, b.Inc, segue.ErrFenced)
 	}
@@ -133,11 +134,9 @@ func (l *leases) confirmBatch(ctx context.Context) {
 // joinCommits is the time that a joining node may take to catch up with the log, in commits.
 const joinCommits = 3
 
-var opJoining = bareOp[nodeBody]{code: codeJoining}
-
-// serveJoining handles opJoining on the leader. A node whose disk is far slower than all others is suspended nonetheless, so that no
+// serveJoining handles [request.OpJoining] on the leader. A node whose disk is far slower than all others is suspended nonetheless, so that no
 // shard or mirror waits for it.
-func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody) error {
+func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *request.NodeBody) error {
 	patience := c.cfg.Lease + joinCommits*allowanceFor(c.disks.slowestBesides(from))
 
 	c.machine.View(func(t *ownership.Table) {
@@ -149,11 +148,9 @@ func (c *Cluster) serveJoining(_ context.Context, from segue.NodeID, b *nodeBody
 	return nil
 }
 
-var opRenew = op[renewBody, grantBody]{code: codeRenew}
-
-// grantFor handles opRenew on the leader. A voter also receives the process counts, which it needs
+// grantFor handles [request.OpRenew] on the leader. A voter also receives the process counts, which it needs
 // if it becomes the leader.
-func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (*grantBody, error) {
+func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *request.RenewBody) (*request.GrantBody, error) {
 	if c.absences.of(new(c.record(to))).displaced {
 		if err := c.confirmTable(ctx); err != nil {
 			return nil, err
@@ -169,7 +166,7 @@ func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (
 		wake(c.wakeDuties) // takeovers and new mirrors wait for the first reports
 	}
 
-	g := &grantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
+	g := &request.GrantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
 	g.SlowestWrite, g.Yield = c.disks.slowest.Load(), c.yieldOf(to, b.Counts)
 	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })
 

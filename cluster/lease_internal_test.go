@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestNextLeaderKnowsCounts(t *testing.T) {
 	words := map[segue.ShardID]fsm.Usage{3: {Index: 8, Used: true}, 4: {Index: 10, Used: true}}
 	l := newLeases(&Config{Clock: func() int64 { return 1 }}, nil, nil, func(shard segue.ShardID) fsm.Usage { return words[shard] })
-	l.lead(&receivedGrant{index: 9, Shards: []countBody{
+	l.lead(&receivedGrant{index: 9, Shards: []request.CountBody{
 		{Shard: 0}, {Shard: 1, Processes: 7}, {Shard: 3}, {Shard: 4},
 	}})
 
@@ -51,8 +52,8 @@ func TestAnnouncedSinceTheReport(t *testing.T) {
 	report := func(what string, processes, want uint64) {
 		t.Helper()
 
-		_, err := l.renew(t.Context(), segue.NodeID{1}, &renewBody{
-			Node: segue.NodeID{1}, Inc: 7, Counts: []countBody{{Shard: 0, Processes: processes}, {Shard: 1}},
+		_, err := l.renew(t.Context(), segue.NodeID{1}, &request.RenewBody{
+			Node: segue.NodeID{1}, Inc: 7, Counts: []request.CountBody{{Shard: 0, Processes: processes}, {Shard: 1}},
 		})
 		if got := l.reports.count(0); err != nil || got != want {
 			t.Errorf("%s: count(0) = %d, want %d; renew: %v", what, got, want, err)
@@ -97,7 +98,7 @@ func TestLeftNodesAreForgotten(t *testing.T) {
 	for _, m := range []ownership.Member{stays, leaves} {
 		table.Members[m.Node] = m
 
-		if _, err := l.renew(t.Context(), m.Node, &renewBody{Node: m.Node, Inc: m.Inc}); err != nil {
+		if _, err := l.renew(t.Context(), m.Node, &request.RenewBody{Node: m.Node, Inc: m.Inc}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -156,7 +157,7 @@ func TestExpired(t *testing.T) {
 	m.Inc++
 	look("started again", 0, false, false)
 
-	if _, err := l.renew(t.Context(), m.Node, &renewBody{Node: m.Node, Inc: m.Inc}); err != nil {
+	if _, err := l.renew(t.Context(), m.Node, &request.RenewBody{Node: m.Node, Inc: m.Inc}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -232,7 +233,7 @@ func TestLeaseAfterSuspend(t *testing.T) {
 	renew := func(what string, after uint64, want error) {
 		t.Helper()
 
-		got, err := l.renew(t.Context(), m.Node, &renewBody{Node: m.Node, Inc: m.Inc})
+		got, err := l.renew(t.Context(), m.Node, &request.RenewBody{Node: m.Node, Inc: m.Inc})
 		if got != after || !errors.Is(err, want) || l.Leased(&m, l.now()) != (want == nil) {
 			t.Errorf("%s: renew = %d, %v, leased: %v; want %d, %v", what, got, err, l.Leased(&m, l.now()), after, want)
 		}
@@ -313,7 +314,7 @@ func TestMirrorOutlivesItsOwner(t *testing.T) {
 		t.Helper()
 
 		now++
-		if _, err := l.renew(t.Context(), segue.NodeID{1}, &renewBody{Node: segue.NodeID{1}, Inc: 7}); err != nil {
+		if _, err := l.renew(t.Context(), segue.NodeID{1}, &request.RenewBody{Node: segue.NodeID{1}, Inc: 7}); err != nil {
 			t.Fatal(err)
 		}
 	}

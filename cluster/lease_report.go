@@ -4,14 +4,13 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
-var opLeases = op[struct{}, leasesBody]{code: codeLeases, decode: ignoreBody}
-
-// serveLeases handles opLeases on the leader.
-func (c *Cluster) serveLeases(context.Context, segue.NodeID, *struct{}) (*leasesBody, error) {
+// serveLeases handles [request.OpLeases] on the leader.
+func (c *Cluster) serveLeases(context.Context, segue.NodeID, *struct{}) (*request.LeasesBody, error) {
 	report, leads := c.leaseReport()
 	if !leads {
 		return nil, segue.ErrNoLeader
@@ -21,12 +20,12 @@ func (c *Cluster) serveLeases(context.Context, segue.NodeID, *struct{}) (*leases
 }
 
 // leaseReport returns the members' leases, or false if this node is not the leader.
-func (c *Cluster) leaseReport() (*leasesBody, bool) {
+func (c *Cluster) leaseReport() (*request.LeasesBody, bool) {
 	if !c.raft.IsLeader() {
 		return nil, false
 	}
 
-	report := &leasesBody{FenceAfter: c.cfg.FenceAfter.Milliseconds()}
+	report := &request.LeasesBody{FenceAfter: c.cfg.FenceAfter.Milliseconds()}
 
 	c.machine.View(func(t *ownership.Table) {
 		t = c.profiles.annotate(t)
@@ -34,7 +33,7 @@ func (c *Cluster) leaseReport() (*leasesBody, bool) {
 
 		for _, m := range t.Members {
 			if silent, heard := c.leases.Silence(&m, c.cfg.Clock()); heard && !m.Fenced {
-				l := leaseBody{Node: m.Node, Runs: c.leases.Leased(&m, c.cfg.Clock()), Silent: silent.Milliseconds()}
+				l := request.LeaseBody{Node: m.Node, Runs: c.leases.Leased(&m, c.cfg.Clock()), Silent: silent.Milliseconds()}
 				l.Awaited = !l.Runs && succession.Reserves(t, ev, m.Node)
 
 				if p, ok := t.Profiles[m.Node]; ok {
@@ -49,13 +48,11 @@ func (c *Cluster) leaseReport() (*leasesBody, bool) {
 	return report, true
 }
 
-var opCounts = op[struct{}, countsBody]{code: codeCounts, decode: ignoreBody}
-
-// countsOfAll handles opCounts on the leader.
-func (c *Cluster) countsOfAll(context.Context, segue.NodeID, *struct{}) (*countsBody, error) {
+// countsOfAll handles [request.OpCounts] on the leader.
+func (c *Cluster) countsOfAll(context.Context, segue.NodeID, *struct{}) (*request.CountsBody, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader
 	}
 
-	return &countsBody{Shards: c.leases.reports.countsNow()}, nil
+	return &request.CountsBody{Shards: c.leases.reports.countsNow()}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
@@ -225,7 +226,7 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 		return err
 	}
 
-	r, err := opLeave.ask(ctx, c, leader, &nodeBody{Node: c.id, Inc: inc})
+	r, err := request.OpLeave.Ask(ctx, c, leader, &request.NodeBody{Node: c.id, Inc: inc})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/rights"
@@ -17,12 +18,10 @@ import (
 // Drains that begin within togetherWithin may belong to a stop of the whole cluster.
 const togetherWithin = 500 * time.Millisecond
 
-var opLeave = op[nodeBody, leaveBody]{code: codeLeave}
-
-// release handles opLeave on the leader. It only records the request and reports progress; the leader's loops
+// release handles [request.OpLeave] on the leader. It only records the request and reports progress; the leader's loops
 // replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
 // holds nothing and is draining, which prevents new assignments.
-func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
+func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
 	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
@@ -41,9 +40,9 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leav
 
 	switch {
 	case member && !free:
-		return &leaveBody{Why: "it still has shards, mirrors or sessions"}, nil
+		return &request.LeaveBody{Why: "it still has shards, mirrors or sessions"}, nil
 	case member && inRaft && together:
-		return &leaveBody{Why: "all members may be stopping, so it keeps its vote"}, nil
+		return &request.LeaveBody{Why: "all members may be stopping, so it keeps its vote"}, nil
 	}
 
 	c.leaveMu.Lock()
@@ -52,7 +51,7 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leav
 	if !member && !inRaft {
 		delete(c.leaving, node)
 
-		return &leaveBody{Gone: true}, nil
+		return &request.LeaveBody{Gone: true}, nil
 	}
 
 	if _, asked := c.leaving[node]; !asked {
@@ -64,7 +63,7 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *nodeBody) (*leav
 		wake(c.wakeDuties)
 	}
 
-	return &leaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil
+	return &request.LeaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil
 }
 
 // leavers returns the nodes that asked this leader to leave, with the time of
@@ -97,17 +96,15 @@ func (c *Cluster) forgetLeavers() {
 	}
 }
 
-var opResign = op[nodeBody, leaveBody]{code: codeResign}
-
-// releaseVote handles opResign on the leader: the node is taken out of Raft's configuration
+// releaseVote handles [request.OpResign] on the leader: the node is taken out of Raft's configuration
 // like one that leaves, although it still owns shards.
-func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *nodeBody) (*leaveBody, error) {
+func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
 	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
 	if c.record(b.Node).Inc > b.Inc {
-		return &leaveBody{Gone: true}, nil
+		return &request.LeaveBody{Gone: true}, nil
 	}
 
 	c.leaveMu.Lock()
@@ -116,7 +113,7 @@ func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *nodeBody) (*
 	}
 	c.leaveMu.Unlock()
 
-	return &leaveBody{Gone: !c.inRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
+	return &request.LeaveBody{Gone: !c.inRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
 }
 
 // gathering reports whether a drain began so recently that the whole cluster may be stopping. Moving the node's shards,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -33,7 +34,7 @@ func (c *Cluster) Survey(ctx context.Context) []membership.Member {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 
-	report, err := opLeases.ask(ctx, c, leader, &struct{}{})
+	report, err := request.OpLeases.Ask(ctx, c, leader, &struct{}{})
 	if err != nil {
 		c.cfg.Logger.DebugContext(ctx, "failed to get lease status from the leader", "err", err)
 
@@ -43,7 +44,7 @@ func (c *Cluster) Survey(ctx context.Context) []membership.Member {
 	return c.membersWith(&report)
 }
 
-func (c *Cluster) membersWith(report *leasesBody) []membership.Member {
+func (c *Cluster) membersWith(report *request.LeasesBody) []membership.Member {
 	v := membership.View{
 		Now: time.Now(), Gossip: c.gossip.Members(), Troubles: c.gossip.Troubles(), Voters: map[segue.NodeID]bool{},
 		Relayed: c.Relayed(),
@@ -126,7 +127,7 @@ func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 
-	all, err := opCounts.ask(ctx, c, leader, &struct{}{})
+	all, err := request.OpCounts.Ask(ctx, c, leader, &struct{}{})
 	if err != nil {
 		c.cfg.Logger.DebugContext(ctx, "failed to get process counts from the leader", "err", err)
 	}
@@ -135,7 +136,7 @@ func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
 }
 
 // byNode adds up the processes of shards by their owners.
-func (c *Cluster) byNode(shards []countBody) map[segue.NodeID]uint64 {
+func (c *Cluster) byNode(shards []request.CountBody) map[segue.NodeID]uint64 {
 	byNode := map[segue.NodeID]uint64{}
 
 	c.machine.View(func(t *ownership.Table) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -13,7 +14,7 @@ func TestOfferedShardKeepsItsMirror(t *testing.T) {
 
 	node := segue.NodeID{1}
 	table := &ownership.Table{Shards: []ownership.Shard{{Owner: node, OwnerInc: 9}, {Owner: node, OwnerInc: 9}}}
-	renewal := &renewBody{Node: node, Inc: 9, Counts: []countBody{{Shard: 0}, {Shard: 1}}, KeptInc: 3, Kept: []segue.ShardID{0}}
+	renewal := &request.RenewBody{Node: node, Inc: 9, Counts: []request.CountBody{{Shard: 0}, {Shard: 1}}, KeptInc: 3, Kept: []segue.ShardID{0}}
 
 	var r reports
 

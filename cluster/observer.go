@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
@@ -24,28 +25,15 @@ const (
 	leaderEvery = 3
 )
 
-// pullBody is the request of opPull.
-type pullBody struct {
-	Request *consensus.RelayRequest `msgpack:"r,omitempty"` // nil asks only for the servers
-}
-
-// pulledBody answers opPull.
-type pulledBody struct {
-	Batch   *consensus.RelayBatch `msgpack:"b,omitempty"`
-	Servers []segue.NodeID        `msgpack:"s,omitempty"`
-}
-
-var opPull = op[pullBody, pulledBody]{code: codePull}
-
-// relayLog answers opPull.
-func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *pullBody) (*pulledBody, error) {
+// relayLog answers [request.OpPull].
+func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *request.PullBody) (*request.PulledBody, error) {
 	if b.Request == nil {
-		return &pulledBody{Servers: c.serverIDs()}, nil
+		return &request.PulledBody{Servers: c.serverIDs()}, nil
 	}
 
 	batch, err := c.raft.Relay(ctx, from, b.Request, relayHold)
 
-	return &pulledBody{Batch: batch}, err
+	return &request.PulledBody{Batch: batch}, err
 }
 
 // An observer follows the log while the leader does not replicate to this node. It pulls
@@ -183,13 +171,13 @@ func (o *observer) chooseSource(ctx context.Context) (leads bool, err error) {
 	return o.source == leader, nil
 }
 
-func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.RelayRequest) (pulledBody, error) {
+func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.RelayRequest) (request.PulledBody, error) {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 
-	b, err := opPull.ask(ctx, o.c, node, &pullBody{Request: req})
+	b, err := request.OpPull.Ask(ctx, o.c, node, &request.PullBody{Request: req})
 	if o.c.branch.excludes(o.c.intros.start(node)) { // checked after the request, whose handshake reveals a divergence
-		return pulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
+		return request.PulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
 	}
 
 	return b, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
@@ -228,7 +229,7 @@ func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 
 	for _, id := range others {
 		asking.Go(func() {
-			a, err := opConnects.ask(ctx, c, id, &struct{}{})
+			a, err := request.OpConnects.Ask(ctx, c, id, &struct{}{})
 			answers <- err == nil && a.Quorum
 		})
 	}
@@ -246,16 +247,9 @@ func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 	return false
 }
 
-// connectsBody answers opConnects. It is part of the wire format.
-type connectsBody struct {
-	Quorum bool `msgpack:"q"`
-}
-
-var opConnects = op[struct{}, connectsBody]{code: codeConnects, decode: ignoreBody}
-
-// serveConnects handles opConnects.
-func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*connectsBody, error) {
-	return &connectsBody{Quorum: c.connects(ctx, leader)}, nil
+// serveConnects handles [request.OpConnects].
+func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*request.ConnectsBody, error) {
+	return &request.ConnectsBody{Quorum: c.connects(ctx, leader)}, nil
 }
 
 // connects reports whether this node reaches a quorum of voters without another one. It does not use [branch.dialRaft], which

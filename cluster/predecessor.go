@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -13,17 +14,6 @@ import (
 
 // The pause between two reports of a predecessor's death grows by predecessorStep each time, up to a second.
 const predecessorStep = 5 * time.Millisecond
-
-// nameBody is the request of opPredecessor. It is part of the wire format.
-type nameBody struct {
-	Name string `msgpack:"m"`
-}
-
-// predecessorBody answers opPredecessor. It is part of the wire format.
-type predecessorBody struct {
-	Run    nodeBody     `msgpack:"r"` // zero if there is no predecessor
-	Leader segue.NodeID `msgpack:"l"`
-}
 
 // certifyPredecessor reports the death of this node's previous run until this run has joined. It keeps trying,
 // because the leader may change, and because the kernel may free a large heap before it releases the lock.
@@ -53,38 +43,36 @@ func (w witness) reportPredecessor(ctx context.Context, peer segue.NodeID) error
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	p, err := opPredecessor.ask(ctx, w.c, peer, &nameBody{Name: w.c.cfg.Name.String()})
+	p, err := request.OpPredecessor.Ask(ctx, w.c, peer, &request.NameBody{Name: w.c.cfg.Name.String()})
 
 	switch {
 	case err != nil || p.Run.Inc == 0 || p.Leader.IsZero() || !w.isDead(ctx, &p.Run):
 		return err
 	case p.Leader == p.Run.Node && !w.c.raft.IsLeader():
-		return opLeaderDied.tell(ctx, w.c, peer, &p.Run)
+		return request.OpLeaderDied.Tell(ctx, w.c, peer, &p.Run)
 	}
 
 	defer wake(w.c.joiner.retry)
 
 	if p.Run.Node == w.c.id {
 		// The Join will end that incarnation. A fence could reassign shards that this data directory still holds.
-		return opRestarted.tell(ctx, w.c, p.Leader, &p.Run)
+		return request.OpRestarted.Tell(ctx, w.c, p.Leader, &p.Run)
 	}
 
-	return opCertify.tell(ctx, w.c, p.Leader, &p.Run)
+	return request.OpCertify.Tell(ctx, w.c, p.Leader, &p.Run)
 }
 
-var opPredecessor = op[nameBody, predecessorBody]{code: codePredecessor}
-
-// predecessorOf handles opPredecessor. A node's predecessor is the live member with its ID, or else one with its
+// predecessorOf handles [request.OpPredecessor]. A node's predecessor is the live member with its ID, or else one with its
 // name and no data directory.
-func (w witness) predecessorOf(_ context.Context, node segue.NodeID, b *nameBody) (*predecessorBody, error) {
-	p := &predecessorBody{}
+func (w witness) predecessorOf(_ context.Context, node segue.NodeID, b *request.NameBody) (*request.PredecessorBody, error) {
+	p := &request.PredecessorBody{}
 	p.Leader, _ = w.c.raft.Leader()
 
 	w.c.machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			namesake := m.Name == b.Name && !m.Durable && p.Run.Node != node
 			if !m.Fenced && (id == node || namesake) {
-				p.Run = nodeBody{Node: id, Inc: m.Inc, Start: m.Start}
+				p.Run = request.NodeBody{Node: id, Inc: m.Inc, Start: m.Start}
 			}
 		}
 	})

@@ -2,29 +2,18 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/shard/coverage"
-	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // repeatProfileAfter is the time after a failed report at which a node sends its profile once more. The failed report
 // may have reached the leader after the next one.
 const repeatProfileAfter = 10 * time.Second
-
-// profileBody is the request of opProfile.
-type profileBody struct {
-	Inc     segue.Incarnation `msgpack:"i"`
-	Profile ownership.Profile `msgpack:"p"`
-
-	Withdrawn bool                                `msgpack:"w,omitempty"` // see [Cluster.Withdraw]
-	Standings map[segue.ShardID]coverage.Standing `msgpack:"s,omitempty"` // see [Config].Standings
-}
 
 // profileReceipt identifies a profile that a leader has acknowledged.
 type profileReceipt struct {
@@ -47,7 +36,7 @@ type profiles struct {
 	latest  ownership.Profile
 
 	mu       sync.Mutex // guards the field below
-	reported map[segue.NodeID]profileBody
+	reported map[segue.NodeID]request.ProfileBody
 }
 
 // reportProfile sends this node's profile unless the leader already has it. It precedes
@@ -66,7 +55,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Time{}
 	}
 
-	body := &profileBody{Inc: c.Inc(), Profile: c.readProfile(), Withdrawn: c.stop.Load().Withdrawn()}
+	body := &request.ProfileBody{Inc: c.Inc(), Profile: c.readProfile(), Withdrawn: c.stop.Load().Withdrawn()}
 
 	if c.cfg.Standings != nil {
 		body.Standings = c.cfg.Standings()
@@ -76,7 +65,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		leader: leader, term: c.raft.Term(), profile: body.Profile, withdrawn: body.Withdrawn, offering: len(body.Standings) > 0,
 	}
 	if receipt != c.profiles.sent || receipt.offering {
-		if err := opProfile.tell(ctx, c, leader, body); err != nil {
+		if err := request.OpProfile.Tell(ctx, c, leader, body); err != nil {
 			c.profiles.sent, c.profiles.repeatAt = profileReceipt{}, time.Now().Add(repeatProfileAfter) // the report may have arrived
 
 			return err
@@ -108,24 +97,13 @@ func (c *Cluster) readProfile() ownership.Profile {
 // including one that is still in flight.
 func (c *Cluster) ReportedUnproven() bool { return c.profiles.unproven.Load() }
 
-var opProfile = bareOp[profileBody]{code: codeProfile, decode: decodeProfile}
-
-// decodeProfile skips unknown fields, so that a later version of Segue can extend the profile.
-func decodeProfile(body []byte, request any) error {
-	if err := wire.UnmarshalOpen(body, request, controlLimits()); err != nil {
-		return fmt.Errorf("profile: %w: %w", segue.ErrBadRequest, err)
-	}
-
-	return nil
-}
-
-// record stores the profile in a request of opProfile.
-func (p *profiles) record(_ context.Context, from segue.NodeID, b *profileBody) error {
+// record stores the profile in a request of [request.OpProfile].
+func (p *profiles) record(_ context.Context, from segue.NodeID, b *request.ProfileBody) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	if p.reported == nil {
-		p.reported = map[segue.NodeID]profileBody{}
+		p.reported = map[segue.NodeID]request.ProfileBody{}
 	}
 
 	if former := p.reported[from]; b.Inc >= former.Inc {
@@ -137,7 +115,7 @@ func (p *profiles) record(_ context.Context, from segue.NodeID, b *profileBody) 
 }
 
 // of returns the last report of a member.
-func (p *profiles) of(m *ownership.Member) profileBody {
+func (p *profiles) of(m *ownership.Member) request.ProfileBody {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -145,7 +123,7 @@ func (p *profiles) of(m *ownership.Member) profileBody {
 		return b
 	}
 
-	return profileBody{}
+	return request.ProfileBody{}
 }
 
 // annotate returns a view of t with the profiles of its current members, and drops those
@@ -212,12 +190,6 @@ func (c *Cluster) Parked() int {
 	return 0
 }
 
-// memberProfile is a profile as the leader passes it on with a lease.
-type memberProfile struct {
-	Node    segue.NodeID      `msgpack:"n"`
-	Profile ownership.Profile `msgpack:"p"`
-}
-
 // Restricted returns the profiles of the members that should not receive shards if others can (see
 // [ownership.Profile.Restricted]), as of this node's last lease renewal. By passing them to
 // [ownership.Table.WithProfiles], any node can tell which targets the leader prefers.
@@ -234,8 +206,8 @@ func (c *Cluster) Restricted() map[segue.NodeID]ownership.Profile {
 }
 
 // restrictedMembers returns the restricted profiles of the live members. It runs on the leader.
-func (c *Cluster) restrictedMembers() []memberProfile {
-	var list []memberProfile
+func (c *Cluster) restrictedMembers() []request.MemberProfile {
+	var list []request.MemberProfile
 
 	c.machine.View(func(t *ownership.Table) {
 		c.profiles.mu.Lock()
@@ -243,7 +215,7 @@ func (c *Cluster) restrictedMembers() []memberProfile {
 
 		for id, b := range c.profiles.reported {
 			if b.Profile.Restricted() && t.Live(id, b.Inc) {
-				list = append(list, memberProfile{Node: id, Profile: b.Profile})
+				list = append(list, request.MemberProfile{Node: id, Profile: b.Profile})
 			}
 		}
 	})

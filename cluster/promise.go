@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 )
 
 // A promise commits a new node to forming a cluster with only one founder, the node that bootstraps Raft. A
@@ -15,18 +16,11 @@ import (
 // that it has not formed one and is not trying to.
 type promise struct {
 	mu    sync.Mutex // guards the field below
-	given promiseBody
-}
-
-// promiseBody requests or releases a promise. It is part of the wire format.
-type promiseBody struct {
-	Node segue.NodeID `msgpack:"n"` // the founder
-	Try  uint64       `msgpack:"t"` // number of the founder's attempt
-	Ends bool         `msgpack:"e"` // the attempt failed: release the promise
+	given request.PromiseBody
 }
 
 // give makes the promise unless another founder or a later attempt holds it, and returns the promise in force.
-func (p *promise) give(b promiseBody) promiseBody {
+func (p *promise) give(b request.PromiseBody) request.PromiseBody {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -38,12 +32,12 @@ func (p *promise) give(b promiseBody) promiseBody {
 }
 
 // end releases the promise if it was made for the attempt in b.
-func (p *promise) end(b promiseBody) {
+func (p *promise) end(b request.PromiseBody) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	if p.given.Node == b.Node && p.given.Try == b.Try {
-		p.given = promiseBody{}
+		p.given = request.PromiseBody{}
 	}
 }
 

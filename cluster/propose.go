@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -69,7 +70,7 @@ func (c *Cluster) proposeOnce(ctx context.Context, typ ownership.Type, entry []b
 		return nil, segue.ErrNoLeader
 	}
 
-	r, err := opPropose.ask(ctx, c, leader, &proposeBody{Entry: entry})
+	r, err := request.OpPropose.Ask(ctx, c, leader, &request.ProposeBody{Entry: entry})
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
@@ -77,7 +78,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 		return segue.ErrNoLeader
 	}
 
-	if err := opTransfer.tell(ctx, c, before, &nodeBody{Node: to}); err != nil {
+	if err := request.OpTransfer.Tell(ctx, c, before, &request.NodeBody{Node: to}); err != nil {
 		return fmt.Errorf("transfer leadership: %w", err)
 	}
 
@@ -95,10 +96,8 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 	}
 }
 
-var opTransfer = bareOp[nodeBody]{code: codeTransfer}
-
 // transfer handles [Cluster.TransferLeader] on the leader.
-func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *nodeBody) error {
+func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.NodeBody) error {
 	if !to.Node.IsZero() {
 		return c.raft.TransferTo(ctx, to.Node)
 	}
@@ -133,7 +132,7 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 
 		err := error(segue.ErrNoLeader)
 		if leader, led := c.raft.Leader(); led {
-			gone, err = opRemove.ask(ctx, c, leader, &nodeBody{Node: node})
+			gone, err = request.OpRemove.Ask(ctx, c, leader, &request.NodeBody{Node: node})
 		}
 
 		switch {
@@ -149,11 +148,9 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 	}
 }
 
-var opRemove = op[nodeBody, bool]{code: codeRemove}
-
 // remove handles [Cluster.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
 // out of Raft's configuration yet.
-func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *nodeBody) (*bool, error) {
+func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*bool, error) {
 	if !c.leadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}

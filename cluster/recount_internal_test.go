@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -22,7 +23,7 @@ func TestCountDropsWithTheLossReport(t *testing.T) {
 			table.Shards = []ownership.Shard{{Owner: node, OwnerInc: inc}}
 			table.Members[node] = ownership.Member{Node: node, Inc: inc}
 
-			if _, err := l.grantTo(table, &renewBody{Node: node, Inc: inc, Counts: []countBody{{Processes: 5}}}); err != nil {
+			if _, err := l.grantTo(table, &request.RenewBody{Node: node, Inc: inc, Counts: []request.CountBody{{Processes: 5}}}); err != nil {
 				t.Fatal(err)
 			}
 		}

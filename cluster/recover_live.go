@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -31,19 +32,6 @@ type RecoveryVoter struct {
 	Name          string
 	ID            segue.NodeID
 	Lost, Answers bool
-}
-
-// logEndBody answers opLogEnd. It is part of the wire format.
-type logEndBody struct {
-	Term  uint64 `msgpack:"t"`
-	Index uint64 `msgpack:"i"`
-}
-
-// recoverBody is the request of opRecover. It is part of the wire format.
-type recoverBody struct {
-	Generation uint64         `msgpack:"g"` // the generation to replace, so that a repeated request has no effect
-	Lost       []segue.NodeID `msgpack:"l"`
-	Force      bool           `msgpack:"f"`
 }
 
 // A survey is what a node knows about a recovery: its own log and the responding nodes.
@@ -79,20 +67,20 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 		return plan, nil
 	}
 
-	request := &recoverBody{Generation: plan.Generation, Lost: ids, Force: force}
-	if err := s.check(request); err != nil {
+	order := &request.RecoverBody{Generation: plan.Generation, Lost: ids, Force: force}
+	if err := s.check(order); err != nil {
 		return RecoveryPlan{}, err
 	}
 
-	if err := opRecover.tell(ctx, c, s.base.Node, request); err != nil {
-		if answer := new(remoteError); !errors.As(err, &answer) {
+	if err := request.OpRecover.Tell(ctx, c, s.base.Node, order); err != nil {
+		if answer := new(request.RemoteError); !errors.As(err, &answer) {
 			err = fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err)
 		}
 
 		return RecoveryPlan{}, fmt.Errorf("recover on %s: %w", plan.Base, err)
 	}
 
-	if err := c.machine.Until(ctx, func(t *ownership.Table) bool { return t.Generation > request.Generation }); err != nil {
+	if err := c.machine.Until(ctx, func(t *ownership.Table) bool { return t.Generation > order.Generation }); err != nil {
 		return RecoveryPlan{}, fmt.Errorf("%s has recovered the cluster, but this node does not follow it yet: %w: %w",
 			plan.Base, segue.ErrOutcomeUnknown, err)
 	}
@@ -157,7 +145,7 @@ func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (survivor,
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	end, _ := opLogEnd.ask(ctx, c, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
+	end, _ := request.OpLogEnd.Ask(ctx, c, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
 
 	return survivor{Status: status, end: consensus.Position(end)}, true
 }
@@ -186,7 +174,7 @@ func (s *survey) leader() string {
 }
 
 // check returns why a recovery must not be carried out.
-func (s *survey) check(b *recoverBody) error {
+func (s *survey) check(b *request.RecoverBody) error {
 	if leader := s.leader(); leader != "" {
 		return fmt.Errorf("the cluster has a leader, %s, and needs no recovery: %w", leader, segue.ErrRefused)
 	}
@@ -209,10 +197,8 @@ func (s *survey) check(b *recoverBody) error {
 	return s.Needed(b.Lost)
 }
 
-var opRecover = op[recoverBody, logEndBody]{code: codeRecover}
-
-// serveRecovery handles opRecover.
-func (c *Cluster) serveRecovery(ctx context.Context, from segue.NodeID, b *recoverBody) (*logEndBody, error) {
+// serveRecovery handles [request.OpRecover].
+func (c *Cluster) serveRecovery(ctx context.Context, from segue.NodeID, b *request.RecoverBody) (*request.LogEndBody, error) {
 	if err := c.refound(ctx, b); err != nil {
 		return nil, err
 	}
@@ -222,7 +208,7 @@ func (c *Cluster) serveRecovery(ctx context.Context, from segue.NodeID, b *recov
 
 // refound makes this node the only voter of the next generation. It repeats all checks,
 // because it may see other nodes than the sender did.
-func (c *Cluster) refound(ctx context.Context, b *recoverBody) error {
+func (c *Cluster) refound(ctx context.Context, b *request.RecoverBody) error {
 	s, err := c.survey(ctx)
 	if err != nil {
 		return err

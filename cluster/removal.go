@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -39,7 +40,7 @@ func (c *Cluster) watchRemoval(ctx context.Context) {
 
 // removed stops this node, and reports true, if err is the leader's response that it was fenced.
 func (c *Cluster) removed(err error) bool {
-	if answer := new(remoteError); !errors.As(err, &answer) || !errors.Is(answer, segue.ErrFenced) || c.stop.Load().MayBeGone() {
+	if answer := new(request.RemoteError); !errors.As(err, &answer) || !errors.Is(answer, segue.ErrFenced) || c.stop.Load().MayBeGone() {
 		return false
 	}
 
@@ -60,14 +61,12 @@ func (c *Cluster) stillMember(ctx context.Context) error {
 		return err
 	}
 
-	return opMember.tell(ctx, c, leader, &nodeBody{Node: c.id, Inc: c.Inc()})
+	return request.OpMember.Tell(ctx, c, leader, &request.NodeBody{Node: c.id, Inc: c.Inc()})
 }
-
-var opMember = bareOp[nodeBody]{code: codeMember}
 
 // member returns an error that matches [segue.ErrFenced] if an incarnation is not a live member. It runs on the
 // leader.
-func (c *Cluster) member(ctx context.Context, _ segue.NodeID, b *nodeBody) error {
+func (c *Cluster) member(ctx context.Context, _ segue.NodeID, b *request.NodeBody) error {
 	if err := c.confirmTable(ctx); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
@@ -116,9 +117,9 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 	ctx, cancel := c.withCommits(ctx, askTimeout, fenceCommits)
 	defer cancel()
 
-	self := &nodeBody{Node: c.id, Inc: c.Inc(), Start: c.start}
+	self := &request.NodeBody{Node: c.id, Inc: c.Inc(), Start: c.start}
 
-	switch r, err := opResign.ask(ctx, c, leader, self); {
+	switch r, err := request.OpResign.Ask(ctx, c, leader, self); {
 	case err != nil:
 		return err
 	case !r.Gone:
@@ -129,7 +130,7 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 
 	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a
 	// loss. A suspended node gets no lease.
-	err := opRenew.tell(ctx, c, leader, c.renewal(ctx))
+	err := request.OpRenew.Tell(ctx, c, leader, c.renewal(ctx))
 	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !c.stop.Load().Withdrawn()) {
 		return err
 	}
@@ -138,5 +139,5 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 		return c.reportCheckpoint(ctx, leader, self)
 	}
 
-	return opCertify.tell(ctx, c, leader, self)
+	return request.OpCertify.Tell(ctx, c, leader, self)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/testkit/sabotage"
@@ -60,7 +61,7 @@ func (r *reports) reset(last *receivedGrant) {
 }
 
 // record stores the report in a renewal if grant succeeds. A reader that sees the lease also sees the report.
-func (r *reports) record(t *ownership.Table, b *renewBody, grant func() error) error {
+func (r *reports) record(t *ownership.Table, b *request.RenewBody, grant func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -157,13 +158,13 @@ func (r *reports) mirrored(shard segue.ShardID) (should, known bool) {
 }
 
 // countsNow returns the process counts of all reported shards.
-func (r *reports) countsNow() []countBody {
+func (r *reports) countsNow() []request.CountBody {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	counts := make([]countBody, 0, len(r.counts))
+	counts := make([]request.CountBody, 0, len(r.counts))
 	for shard := range r.counts {
-		counts = append(counts, countBody{Shard: shard, Processes: r.countOf(shard)})
+		counts = append(counts, request.CountBody{Shard: shard, Processes: r.countOf(shard)})
 	}
 
 	return counts

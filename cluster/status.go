@@ -8,25 +8,24 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
-var opStatus = op[struct{}, Status]{code: codeStatus, decode: ignoreBody}
-
-// serveStatus handles opStatus.
-func (c *Cluster) serveStatus(context.Context, segue.NodeID, *struct{}) (*Status, error) {
+// serveStatus handles [request.OpStatus].
+func (c *Cluster) serveStatus(context.Context, segue.NodeID, *struct{}) (*request.Status, error) {
 	return new(c.Status()), nil
 }
 
 // Status returns this node's status.
-func (c *Cluster) Status() Status {
+func (c *Cluster) Status() request.Status {
 	id, generation := c.identityOfCluster()
 	p := c.raft.Progress()
 	leader, _ := c.raft.Leader()
 
-	s := Status{
+	s := request.Status{
 		Node: c.id, Name: c.cfg.Name.String(), Start: c.start, Cluster: id, Generation: generation,
 		Virgin: !c.raft.HasState(), Expect: uint8(c.cfg.Expect),
 		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1, Time: c.cfg.Time.Read(),
@@ -45,13 +44,13 @@ func (c *Cluster) Status() Status {
 	return s
 }
 
-func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error) {
+func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (request.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
 	sent := c.cfg.Clock()
 
-	s, err := opStatus.ask(ctx, c, id, &struct{}{})
+	s, err := request.OpStatus.Ask(ctx, c, id, &struct{}{})
 	if err == nil {
 		c.cfg.Time.Observe(id, s.Time, sent)
 	}
@@ -99,7 +98,7 @@ func (c *Cluster) Greet(ctx context.Context, id segue.NodeID) error {
 
 // A survivor is a node that responds during a recovery.
 type survivor struct {
-	Status
+	request.Status
 
 	end consensus.Position // zero if the node did not report it
 }
@@ -111,13 +110,11 @@ func (v *survivor) compare(other *survivor) int {
 		bytes.Compare(v.Node[:], other.Node[:]))
 }
 
-var opLogEnd = op[struct{}, logEndBody]{code: codeLogEnd, decode: ignoreBody}
-
-// serveLogEnd handles opLogEnd.
-func (c *Cluster) serveLogEnd(context.Context, segue.NodeID, *struct{}) (*logEndBody, error) {
+// serveLogEnd handles [request.OpLogEnd].
+func (c *Cluster) serveLogEnd(context.Context, segue.NodeID, *struct{}) (*request.LogEndBody, error) {
 	end, err := c.raft.LogEnd()
 
-	return (*logEndBody)(&end), err
+	return (*request.LogEndBody)(&end), err
 }
 
 // clockWitnesses returns the peers whose clocks a restarted sole voter has read, and that still run. It returns false

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -26,7 +27,7 @@ func TestLeaderResumesItself(t *testing.T) {
 		t.Errorf("suspend() before the leader asks itself for a lease = %v, want nothing", got)
 	}
 
-	if _, err := l.renew(t.Context(), m.Node, &renewBody{Node: m.Node, Inc: m.Inc}); !errors.Is(err, segue.ErrRetry) {
+	if _, err := l.renew(t.Context(), m.Node, &request.RenewBody{Node: m.Node, Inc: m.Inc}); !errors.Is(err, segue.ErrRetry) {
 		t.Errorf("renew() of a suspended node = %v, want %v", err, segue.ErrRetry)
 	}
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -113,7 +114,7 @@ func follows(t, next *ownership.Table, applied consensus.Position) error {
 
 // A receivedGrant is the leader's response to a lease renewal of this node.
 type receivedGrant struct {
-	grantBody
+	request.GrantBody
 
 	leader segue.NodeID
 	index  uint64 // index of the local table when the request was sent

@@ -7,25 +7,14 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
 
-// The bodies of opMissing. They are part of the wire format.
-type (
-	missingRequest struct {
-		Node segue.NodeID `msgpack:"n"`
-	}
-	missingBody struct {
-		For int64 `msgpack:"f"` // milliseconds
-	}
-)
-
-var opMissing = op[missingRequest, missingBody]{code: codeMissing}
-
-// serveMissing handles opMissing.
-func (c *Cluster) serveMissing(_ context.Context, _ segue.NodeID, q *missingRequest) (*missingBody, error) {
-	return &missingBody{For: missingFor(c.gossip.Members(), q.Node, time.Now()).Milliseconds()}, nil
+// serveMissing handles [request.OpMissing].
+func (c *Cluster) serveMissing(_ context.Context, _ segue.NodeID, q *request.MissingRequest) (*request.MissingBody, error) {
+	return &request.MissingBody{For: missingFor(c.gossip.Members(), q.Node, time.Now()).Milliseconds()}, nil
 }
 
 // missingFor returns how long ago gossip lost the last run of a node, or 0 if the node is alive or unknown.
@@ -66,7 +55,7 @@ func (v *votersWork) search(ctx context.Context, view *voters.View, voter segue.
 		}
 
 		wg.Go(func() {
-			if a, err := opMissing.ask(ctx, v.c, s.ID, &missingRequest{voter}); err == nil && a.For >= v.c.cfg.FenceAfter.Milliseconds() {
+			if a, err := request.OpMissing.Ask(ctx, v.c, s.ID, &request.MissingRequest{Node: voter}); err == nil && a.For >= v.c.cfg.FenceAfter.Milliseconds() {
 				missing.Store(true)
 			}
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/precedence"
+	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/shard/notes"
@@ -79,7 +80,7 @@ func (y *yielder) observe() {
 
 func (y *yielder) contents(t *ownership.Table) precedence.Contents {
 	grant := y.c.lastGrant.Load()
-	used := grant != nil && slices.ContainsFunc(grant.Shards, func(n countBody) bool { return n.Processes > 0 })
+	used := grant != nil && slices.ContainsFunc(grant.Shards, func(n request.CountBody) bool { return n.Processes > 0 })
 	unused := true
 
 	for i := 0; i < len(t.Shards) && !used; i++ {
@@ -130,7 +131,7 @@ func (y *yielder) claim() []byte {
 // hear records a peer's [precedence.Claim] from gossip.
 func (y *yielder) hear(b []byte) {
 	var claim precedence.Claim
-	if err := wire.UnmarshalOpen(b, &claim, controlLimits()); err != nil {
+	if err := wire.UnmarshalOpen(b, &claim, request.Limits()); err != nil {
 		y.c.cfg.Logger.Warn("failed to decode the cluster's age from gossip", "err", err)
 
 		return
