@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -26,7 +27,7 @@ func (c *Cluster) serveJoin(ctx context.Context, from segue.NodeID, req *ownersh
 
 // admit makes a node a member, and returns its incarnation.
 func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
-	if !c.raft.IsLeader() {
+	if !c.local.Raft.IsLeader() {
 		return nil, segue.ErrNoLeader
 	}
 
@@ -42,7 +43,7 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 		return nil, err
 	}
 
-	if c.branch.excludes(req.Start) {
+	if c.local.Branch.Excludes(req.Start) {
 		return nil, fmt.Errorf("the Raft log of %s has diverged from the leader's: %w", req.Name, segue.ErrRetry)
 	}
 
@@ -60,7 +61,7 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 		return nil, fmt.Errorf("add to raft: %w", err)
 	}
 
-	r, err := c.Propose(ctx, req)
+	r, err := c.local.Propose(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +84,7 @@ func (a *admissions) begin(node segue.NodeID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	maps.DeleteFunc(a.began, func(_ segue.NodeID, at time.Time) bool { return time.Since(at) > fenceCommits*maxAllowance })
+	maps.DeleteFunc(a.began, func(_ segue.NodeID, at time.Time) bool { return time.Since(at) > local.FenceCommits*local.MaxAllowance })
 	a.began[node] = time.Now()
 }
 
@@ -108,7 +109,7 @@ func (c *Cluster) mayJoin(req *ownership.Join) error {
 		level   uint32
 	)
 
-	c.machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
+	c.local.Machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
 
 	switch refusal { //nolint:exhaustive // RefusedError explains the other refusals
 	case ownership.Done:
@@ -131,7 +132,7 @@ func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
 		return nil
 	}
 
-	s, err := c.statusOf(ctx, holder.Node)
+	s, err := c.local.StatusOf(ctx, holder.Node)
 	if err == nil && s.Name != req.Name {
 		return fmt.Errorf("node %s, formerly named %s, is now named %s and has not joined yet; "+
 			"check whether data directories were swapped: %w",
@@ -149,7 +150,7 @@ func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
 
 // nameHolder returns another member that has the name that req asks for and is not fenced, or the zero Member.
 func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for _, m := range t.Members {
 			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
 				holder = m
@@ -162,13 +163,13 @@ func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
 
 // serveClaim handles [request.OpClaim] on the leader.
 func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *request.ClaimBody) (*string, error) {
-	if !c.leadsWithLog() { // a table that lacks entries would show a name as free
+	if !c.live.LeadsWithLog() { // a table that lacks entries would show a name as free
 		return nil, segue.ErrNoLeader
 	}
 
 	needsFormer := false
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		needsFormer = q.Storage == ownership.StorageShared && !q.Read && builds.NeedsFormer(t)
 	})
 
@@ -176,23 +177,23 @@ func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *request.Cla
 		return new(""), err
 	}
 
-	release, err := c.recordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
+	release, err := c.local.RecordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
 
 	return &release, err
 }
 
 // addToRaft adds a joining node to the configuration, unless it will be an observer.
 func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
-	if c.inRaft(node) {
+	if c.local.InRaft(node) {
 		return nil // saves a barrier; if the node's removal is in flight, it is added again as a member
 	}
 
-	return c.raft.AddStandby(ctx, node, voters.Standbys)
+	return c.local.Raft.AddStandby(ctx, node, voters.Standbys)
 }
 
-// olderMembers returns the members that [Cluster.olderPeers] shows to be running.
+// olderMembers returns the members that [local.Node.OlderPeers] shows to be running.
 func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) {
-	for _, peer := range c.olderPeers() {
+	for _, peer := range c.local.OlderPeers() {
 		if m := t.Members[peer.Node]; m.Start == peer.Start && !m.Fenced {
 			members = append(members, m)
 		}
@@ -206,19 +207,19 @@ func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) 
 func (c *Cluster) hearOlderMembers(t *ownership.Table) {
 	for _, m := range c.olderMembers(t) {
 		if m.Hosting { // Hear counts only from the revocation on, and the fence may be due at the same time
-			c.leases.RevokeToSuspend(&m, c.cfg.Clock())
+			c.live.Leases.RevokeToSuspend(&m, c.cfg.Clock())
 		}
 
-		c.leases.Hear(&m, 0, c.cfg.Clock())
+		c.live.Leases.Hear(&m, 0, c.cfg.Clock())
 	}
 }
 
 // awaitOlderMembers refuses to admit a node while an older member runs. The node could not reach that member's shards, and
 // by turning ready would let an orchestrator stop it. It runs on the leader.
 func (c *Cluster) awaitOlderMembers() (wait error) {
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		if older := c.olderMembers(t); len(older) > 0 {
-			wait = fmt.Errorf("%w: %w", olderError(older[0].Name), segue.ErrRetry)
+			wait = fmt.Errorf("%w: %w", local.OlderError(older[0].Name), segue.ErrRetry)
 		}
 	})
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/liveness"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -14,29 +15,29 @@ const reasonCheckpoint = "stopped with a checkpoint"
 
 // checkpointed handles [request.OpCheckpointed] on the leader.
 func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *request.NodeBody) error {
-	if err := c.confirmTable(ctx); err != nil {
+	if err := c.live.ConfirmTable(ctx); err != nil {
 		return err
 	}
 
-	votes := c.votes(b.Node)
+	votes := c.local.Votes(b.Node)
 
 	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
 		m := t.Members[b.Node]
-		if !t.Live(b.Node, b.Inc) || c.absences.of(&m).abandoned {
+		if !t.Live(b.Node, b.Inc) || c.live.Absences.Of(&m).Abandoned {
 			return nil
 		}
 
-		c.absences.update(t, b.Node, func(a *absence) { a.checkpointed = true })
+		c.live.Absences.Update(t, b.Node, func(a *liveness.Absence) { a.Checkpointed = true })
 		cmds := succession.EndHandoffs(t, b.Node)
 
 		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
 		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
 		// suspended, or is in contact, may still be waiting for another node to take over its vote. And if no other host has a
 		// lease, all hosts may be stopping, and none could take over a shard.
-		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
-		resigning := votes && (!m.Suspended || c.leases.InContact(&m, c.cfg.Clock()))
+		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.live.Leases.Leased(h, c.cfg.Clock()) })
+		resigning := votes && (!m.Suspended || c.live.Leases.InContact(&m, c.cfg.Clock()))
 
-		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, c.evidence(t), b.Node, true) {
+		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, c.live.Evidence(t), b.Node, true) {
 			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
 		}
 
@@ -67,7 +68,7 @@ func (c *Cluster) abandon(ctx context.Context, m *ownership.Member) error {
 			return nil
 		}
 
-		c.absences.update(t, m.Node, func(a *absence) { a.abandoned = true })
+		c.live.Absences.Update(t, m.Node, func(a *liveness.Absence) { a.Abandoned = true })
 
 		if !t.Awaited(m.Node) {
 			return nil

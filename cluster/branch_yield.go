@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -43,15 +44,15 @@ func (c *Cluster) vet(ctx context.Context) error {
 		return err
 	}
 
-	rival, superseded := c.branch.supersededBy()
+	rival, superseded := c.local.Branch.SupersededBy()
 	if !superseded {
 		return nil
 	}
 
-	yielded, err := c.yield(ctx, rival, c.remembered)
+	yielded, err := c.yield(ctx, rival, c.local.Remembered)
 	if yielded {
-		c.blank.Store(true)
-		c.branch.reset()
+		c.local.Blank.Store(true)
+		c.local.Branch.Reset()
 	}
 
 	return err
@@ -59,21 +60,21 @@ func (c *Cluster) vet(ctx context.Context) error {
 
 // findOriginal returns an error if another run of this node responds at the address that the directory records.
 func (c *Cluster) findOriginal(ctx context.Context) error {
-	m := c.remembered.Members[c.id]
-	if m.Addrs.Data == "" || m.Addrs.Data == c.boundData().String() {
+	m := c.local.Remembered.Members[c.local.ID]
+	if m.Addrs.Data == "" || m.Addrs.Data == c.local.BoundData().String() {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, originalTimeout)
 	defer cancel()
 
-	conn, err := c.transport.Dial(ctx, c.id, transport.RPC)
+	conn, err := c.local.Transport.Dial(ctx, c.local.ID, transport.RPC)
 	if err == nil { // the address belongs to this run
 		_ = conn.Close()
 	}
 
-	if errors.Is(err, segue.ErrFenced) { // both sides of [Cluster.checkPeer] refuse another run with their own ID
-		return twinError(&m)
+	if errors.Is(err, segue.ErrFenced) { // both sides of [local.Node.checkPeer] refuse another run with their own ID
+		return local.TwinError(&m)
 	}
 
 	return nil
@@ -82,7 +83,7 @@ func (c *Cluster) findOriginal(ctx context.Context) error {
 // greetFormerPeers exchanges handshakes with the members that the directory names, until one confirms that this
 // branch is in service. It returns an error if a peer refuses the directory.
 func (c *Cluster) greetFormerPeers(ctx context.Context) error {
-	peers := slices.DeleteFunc(slices.Collect(maps.Values(c.remembered.Members)), func(m ownership.Member) bool { return m.Node == c.id })
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(c.local.Remembered.Members)), func(m ownership.Member) bool { return m.Node == c.local.ID })
 	rank := map[bool]int{true: 1}
 	slices.SortFunc(peers, func(x, y ownership.Member) int { // long-lived members have the longest timelines
 		return cmp.Or(cmp.Compare(rank[x.Fenced], rank[y.Fenced]), cmp.Compare(x.Inc, y.Inc))
@@ -96,16 +97,16 @@ func (c *Cluster) greetFormerPeers(ctx context.Context) error {
 	refusals := make([]error, min(len(peers), maxGreeted))
 	for i := range refusals {
 		greeting.Go(func() {
-			conn, err := c.Dial(ctx, peers[i].Node, transport.RPC)
+			conn, err := c.local.Dial(ctx, peers[i].Node, transport.RPC)
 			if err == nil {
 				_ = conn.Close()
 			}
 
-			if refusedAsFenced(err) {
+			if local.RefusedAsFenced(err) {
 				refusals[i] = err
 			}
 
-			if c.branch.inService() {
+			if c.local.Branch.InService() {
 				cancel()
 			}
 		})
@@ -120,19 +121,19 @@ func (c *Cluster) greetFormerPeers(ctx context.Context) error {
 // records keep the node's copies of shards from being deleted. It returns false, without an error, if it should be
 // retried.
 func (c *Cluster) yield(ctx context.Context, rival segue.NodeID, own *ownership.Table) (yielded bool, _ error) {
-	req := &request.RewoundBody{Start: c.start, Timeline: c.raft.Timeline()}
+	req := &request.RewoundBody{Start: c.local.Start, Timeline: c.local.Raft.Timeline()}
 
 	for id, s := range own.All() {
-		if s.Owner == c.id {
+		if s.Owner == c.local.ID {
 			req.Owned = append(req.Owned, id)
 		}
 	}
 
-	ctx, cancel := c.withCommits(ctx, rewoundTimeout, fenceCommits)
+	ctx, cancel := c.local.WithCommits(ctx, rewoundTimeout, local.FenceCommits)
 	defer cancel()
 
-	switch err := request.OpRewound.Tell(ctx, c, rival, req); {
-	case errors.Is(err, segue.ErrFenced) && !c.Joined():
+	switch err := request.OpRewound.Tell(ctx, c.local, rival, req); {
+	case errors.Is(err, segue.ErrFenced) && !c.local.Joined():
 		return false, err
 	case err != nil: // a refusal is not fatal to a member, whose own branch may only lack a quorum
 		c.cfg.Logger.DebugContext(ctx, "failed to report a diverged Raft log", "to", rival, "err", err)
@@ -142,7 +143,7 @@ func (c *Cluster) yield(ctx context.Context, rival segue.NodeID, own *ownership.
 
 	c.cfg.Logger.ErrorContext(ctx, "the cluster went back in time; replacing this node's newer Raft log", "next", "segue losses")
 
-	if err := c.raft.AbandonLog(); err != nil {
+	if err := c.local.Raft.AbandonLog(); err != nil {
 		return false, fmt.Errorf("data directory: %w", err)
 	}
 
@@ -156,14 +157,14 @@ func (c *Cluster) watchBranches(ctx context.Context) {
 	for clock.Pause(ctx, branchEvery) {
 		marked = c.markCopies(ctx, marked)
 
-		rival, superseded := c.branch.supersededBy()
+		rival, superseded := c.local.Branch.SupersededBy()
 		if !superseded {
 			continue
 		}
 
-		own := c.remembered
-		if c.Joined() {
-			c.machine.View(func(t *ownership.Table) { own = t.Clone() })
+		own := c.local.Remembered
+		if c.local.Joined() {
+			c.local.Machine.View(func(t *ownership.Table) { own = t.Clone() })
 		}
 
 		yielded, err := c.yield(ctx, rival, own)
@@ -173,7 +174,7 @@ func (c *Cluster) watchBranches(ctx context.Context) {
 		}
 
 		if err != nil {
-			c.onFatal(err)
+			c.local.Fail(err)
 
 			return
 		}
@@ -184,18 +185,18 @@ func (c *Cluster) watchBranches(ctx context.Context) {
 // of an idle cluster would otherwise remain a prefix of the log that its copies write. It returns the start tokens of
 // the runs for which that was done.
 func (c *Cluster) markCopies(ctx context.Context, marked []uint64) []uint64 {
-	if !c.raft.IsLeader() {
+	if !c.local.Raft.IsLeader() {
 		return nil
 	}
 
 	var copies []uint64
 
-	for _, g := range c.gossip.Members() {
-		if !g.Status.Live() || c.record(g.Node).Start == g.Start {
+	for _, g := range c.local.Gossip.Members() {
+		if !g.Status.Live() || c.local.Member(g.Node).Start == g.Start {
 			continue
 		}
 
-		if original, live := c.branch.incumbent(g.Node); live && original.GossipAddr != g.GossipAddr {
+		if original, live := c.local.Branch.Incumbent(g.Node); live && original.GossipAddr != g.GossipAddr {
 			copies = append(copies, g.Start)
 		}
 	}
@@ -206,14 +207,14 @@ func (c *Cluster) markCopies(ctx context.Context, marked []uint64) []uint64 {
 
 	var unchanged ownership.SetLevel
 
-	c.machine.View(func(t *ownership.Table) { unchanged.Level = t.Level })
+	c.local.Machine.View(func(t *ownership.Table) { unchanged.Level = t.Level })
 
-	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
+	ctx, cancel := c.local.WithCommits(ctx, local.DutyTimeout, 1)
 	defer cancel()
 
-	entry, err := c.encode(unchanged)
+	entry, err := c.local.Encode(unchanged)
 	if err == nil {
-		_, err = c.appendEntry(ctx, unchanged.Type(), entry)
+		_, err = c.local.Append(ctx, unchanged.Type(), entry)
 	}
 
 	if err != nil {
@@ -226,16 +227,16 @@ func (c *Cluster) markCopies(ctx context.Context, marked []uint64) []uint64 {
 // recordRewind handles [request.OpRewound]. It believes only a member that has not joined since the histories diverged. Any
 // other sender ran on a copy, apart from this cluster.
 func (c *Cluster) recordRewind(ctx context.Context, from segue.NodeID, req *request.RewoundBody) error {
-	own, m := c.raft.Timeline(), c.record(from)
+	own, m := c.local.Raft.Timeline(), c.local.Member(from)
 	common := timeline.Common(own, req.Timeline)
-	member, live := c.branch.incumbent(from)
+	member, live := c.local.Branch.Incumbent(from)
 
-	if !c.Leased() || timeline.Compare(own, req.Timeline) != timeline.Diverged || (live && member.Start != req.Start) {
+	if !c.local.Leased() || timeline.Compare(own, req.Timeline) != timeline.Diverged || (live && member.Start != req.Start) {
 		return fmt.Errorf("%s cannot confirm that the cluster went back in time: %w", c.cfg.Name, segue.ErrRetry)
 	}
 
 	if m.Inc == 0 || uint64(m.Inc) > common {
-		return &peerError{fmt.Sprintf("the Raft log of node %s has diverged from that of the running cluster", from)}
+		return &local.PeerError{Text: fmt.Sprintf("the Raft log of node %s has diverged from that of the running cluster", from)}
 	}
 
 	c.cfg.Logger.ErrorContext(ctx, "the cluster went back in time; recording a loss for its shards",
@@ -243,9 +244,9 @@ func (c *Cluster) recordRewind(ctx context.Context, from segue.NodeID, req *requ
 
 	var reports errgroup.Group
 
-	reports.SetLimit(maxDuties)
+	reports.SetLimit(local.MaxDuties)
 
-	for id := range segue.ShardID(c.Shards()) {
+	for id := range segue.ShardID(c.local.Shards()) {
 		reports.Go(func() error { return c.reportRewound(ctx, id, &m, slices.Contains(req.Owned, id)) })
 	}
 
@@ -253,7 +254,7 @@ func (c *Cluster) recordRewind(ctx context.Context, from segue.NodeID, req *requ
 		return fmt.Errorf("record the losses: %s: %w", err.Error(), segue.ErrRetry)
 	}
 
-	c.branch.readmit(req.Start)
+	c.local.Branch.Readmit(req.Start)
 
 	return nil
 }
@@ -266,9 +267,9 @@ func (c *Cluster) reportRewound(ctx context.Context, id segue.ShardID, witness *
 	}
 	due := false
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		s := t.At(id)
-		intact := s.Owner.IsZero() || c.machine.OwnerStorage(s) == ownership.StorageShared || (owned && s.OwnerInc == witness.Inc)
+		intact := s.Owner.IsZero() || c.local.Machine.OwnerStorage(s) == ownership.StorageShared || (owned && s.OwnerInc == witness.Inc)
 
 		if !intact {
 			report, due = report.Next(t)
@@ -279,7 +280,7 @@ func (c *Cluster) reportRewound(ctx context.Context, id segue.ShardID, witness *
 		return nil
 	}
 
-	r, err := c.Propose(ctx, report)
+	r, err := c.local.Propose(ctx, report)
 	if err != nil {
 		return err
 	}

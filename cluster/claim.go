@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
@@ -31,7 +32,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 		return nil
 	}
 
-	release, err := request.OpClaim.Ask(ctx, j.c, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
+	release, err := request.OpClaim.Ask(ctx, j.c.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
@@ -42,7 +43,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
 		}
 
-		release, err = request.OpClaim.Ask(ctx, j.c, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
+		release, err = request.OpClaim.Ask(ctx, j.c.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
 	}
 
 	return j.acceptName(release, err)
@@ -50,14 +51,14 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 
 // duplicate returns the error for a name that another node has, unless the node's build is to get another name anyway.
 func (j *joiner) duplicate(ctx context.Context, taken error) error {
-	if j.claimed || !slices.ContainsFunc(j.gossip.Members(), inCluster) {
+	if j.claimed || !slices.ContainsFunc(j.gossip.Members(), local.InCluster) {
 		return taken
 	}
 
-	ask, cancel := j.c.withCommits(ctx, askTimeout, 1)
+	ask, cancel := j.c.local.WithCommits(ctx, local.AskTimeout, 1)
 	defer cancel()
 
-	leader, err := j.c.findLeader(ask)
+	leader, err := j.c.local.FindLeader(ask)
 	if err == nil {
 		err = j.claimName(ask, leader)
 	}
@@ -80,7 +81,7 @@ func (j *joiner) acceptName(release string, err error) error {
 //
 // Kept for 0.7.0: as the leader, it answers no claim.
 func (j *joiner) avoidPreviousVersion() error {
-	if j.cfg.Claim.Given == j.cfg.Name.Release && j.c.RunsPreviousVersion(j.cfg.Name.Release) {
+	if j.cfg.Claim.Given == j.cfg.Name.Release && j.c.local.RunsPreviousVersion(j.cfg.Name.Release) {
 		return &RebuiltError{Release: j.cfg.Claim.Rebuilt()}
 	}
 
@@ -95,7 +96,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 		return nil
 	}
 
-	if err := j.acceptName(j.c.recordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Storage: j.cfg.Storage})); err != nil {
+	if err := j.acceptName(j.c.local.RecordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Storage: j.cfg.Storage})); err != nil {
 		return fmt.Errorf("record the build: %w", err)
 	}
 
@@ -106,20 +107,20 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 // older node is a member, so each one that runs keeps this node from joining or forming a cluster.
 func (j *joiner) checkVersions(ctx context.Context) error {
 	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
-		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.c.protocols.max
+		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.c.local.Protocols.Max
 	}) {
 		return nil
 	}
 
 	j.greetUnknownVersions(ctx)
 
-	older := j.c.olderPeers()
-	if i := slices.IndexFunc(older, inCluster); i >= 0 {
+	older := j.c.local.OlderPeers()
+	if i := slices.IndexFunc(older, local.InCluster); i >= 0 {
 		j.olderMember.Store(new(older[i].Name))
 	}
 
 	if len(older) > 0 {
-		return olderError(older[0].Name.String())
+		return local.OlderError(older[0].Name.String())
 	}
 
 	return nil
@@ -127,14 +128,14 @@ func (j *joiner) checkVersions(ctx context.Context) error {
 
 // greetUnknownVersions exchanges handshakes with the live peers whose gossip does not tell whether they are older.
 //
-// Kept for 0.7.0: see [protocolRange.excludes].
+// Kept for 0.7.0: see [local.ProtocolRange.excludes].
 func (j *joiner) greetUnknownVersions(ctx context.Context) {
 	var greeting sync.WaitGroup
 
 	for _, m := range j.gossip.Members() {
-		known := j.c.intros.start(m.Node) == m.Start || j.c.intros.refused(m.Node, m.Start)
-		if m.Status.Live() && m.Meta.ProtoMax == j.c.protocols.min && !known {
-			greeting.Go(func() { _ = j.c.Greet(ctx, m.Node) }) // the handshake records its outcome
+		known := j.c.local.Introductions.Start(m.Node) == m.Start || j.c.local.Introductions.Refused(m.Node, m.Start)
+		if m.Status.Live() && m.Meta.ProtoMax == j.c.local.Protocols.Min && !known {
+			greeting.Go(func() { _, _ = j.c.local.StatusOf(ctx, m.Node) }) // the handshake records its outcome
 		}
 	}
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/cookie"
@@ -27,7 +28,7 @@ func (c *Cluster) Cookies(ctx context.Context) []cookie.Node {
 // they can no longer connect after the rotation.
 func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (cookie.Step, []cookie.Node, error) {
 	active := false
-	c.machine.View(func(t *ownership.Table) { _, active = t.Active() })
+	c.local.Machine.View(func(t *ownership.Table) { _, active = t.Active() })
 
 	nodes := c.askCookies(ctx, &request.CookieBody{}, without)
 	if active {
@@ -57,13 +58,13 @@ func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (co
 func (c *Cluster) askCookies(ctx context.Context, body *request.CookieBody, but []segue.NodeID) []cookie.Node {
 	names := map[segue.NodeID]string{}
 
-	for _, m := range c.gossip.Members() {
+	for _, m := range c.local.Gossip.Members() {
 		if m.Status.Live() {
 			names[m.Node] = m.Name.String()
 		}
 	}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			if !m.Fenced {
 				names[id] = m.Name
@@ -75,7 +76,7 @@ func (c *Cluster) askCookies(ctx context.Context, body *request.CookieBody, but 
 		delete(names, id)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*local.AskTimeout)
 	defer cancel()
 
 	var (
@@ -106,12 +107,12 @@ func (c *Cluster) askCookies(ctx context.Context, body *request.CookieBody, but 
 // connections that were made with the old cookie.
 func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *request.CookieBody) cookie.Node {
 	for {
-		n, err := request.OpCookie.Ask(ctx, c, id, body)
+		n, err := request.OpCookie.Ask(ctx, c.local, id, body)
 		if err == nil {
 			return n
 		}
 
-		if again := errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrOutcomeUnknown); !again || !clock.Pause(ctx, retryPause) {
+		if again := errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrOutcomeUnknown); !again || !clock.Pause(ctx, local.RetryPause) {
 			return cookie.Node{Problem: err.Error()}
 		}
 	}
@@ -150,7 +151,7 @@ func (c *Cluster) changeCookie(ctx context.Context, _ segue.NodeID, b *request.C
 
 // CookieIDs returns the key IDs of the cookies that this node accepts, the one in use first.
 func (c *Cluster) CookieIDs() (ids []string) {
-	for _, k := range c.identity.Keys() {
+	for _, k := range c.local.Identity.Keys() {
 		ids = append(ids, k.ID())
 	}
 
@@ -178,7 +179,7 @@ func (c *Cluster) cookieNode() *cookie.Node {
 
 // installCookie accepts the new cookie beside the old one.
 func (c *Cluster) installCookie(key string) error {
-	keys := c.identity.Keys()
+	keys := c.local.Identity.Keys()
 	if find(keys, key) != nil {
 		return nil // a repeated request
 	}
@@ -197,7 +198,7 @@ func (c *Cluster) installCookie(key string) error {
 
 // useCookie makes this node authenticate with the new cookie, now and after a restart.
 func (c *Cluster) useCookie(ctx context.Context, key string) error {
-	keys := c.identity.Keys()
+	keys := c.local.Identity.Keys()
 
 	k := find(keys, key)
 	if k == nil {
@@ -219,7 +220,7 @@ func (c *Cluster) useCookie(ctx context.Context, key string) error {
 
 // removeCookies stops accepting all other cookies, and closes the connections that were made with them.
 func (c *Cluster) removeCookies(ctx context.Context, key string) error {
-	keys := c.identity.Keys()
+	keys := c.local.Identity.Keys()
 	if keys[0].ID() != key {
 		return fmt.Errorf("key %s is not in use: %w", key, segue.ErrRefused)
 	}
@@ -237,7 +238,7 @@ func (c *Cluster) removeCookies(ctx context.Context, key string) error {
 		return err
 	}
 
-	c.cfg.Logger.InfoContext(ctx, "the old cookie is no longer accepted", "key", key, "closed", c.transport.Recheck())
+	c.cfg.Logger.InfoContext(ctx, "the old cookie is no longer accepted", "key", key, "closed", c.local.Transport.Recheck())
 
 	return nil
 }
@@ -245,15 +246,15 @@ func (c *Cluster) removeCookies(ctx context.Context, key string) error {
 // setKeys applies keys to TLS, gossip and the file locks by which peers detect this node's death. The first key is
 // used, and the others are only accepted.
 func (c *Cluster) setKeys(keys []*identity.Keys) error {
-	if err := c.holdLocks(keys); err != nil {
+	if err := c.local.HoldLocks(keys); err != nil {
 		c.cfg.Logger.Warn("death detection is unavailable; peers on this host will rely on timeouts", "err", err)
 	}
 
-	if err := c.identity.Set(keys...); err != nil {
+	if err := c.local.Identity.Set(keys...); err != nil {
 		return fmt.Errorf("identity: %w", err)
 	}
 
-	if err := c.gossip.Rekey(keys[0].ID(), gossipKeys(keys)...); err != nil {
+	if err := c.local.Gossip.Rekey(keys[0].ID(), local.GossipKeys(keys)...); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 

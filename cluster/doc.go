@@ -14,7 +14,7 @@
 //
 // # Guarantees
 //
-// [Config].Applied receives each entry once, in log order. [Cluster.Leased] is true only while
+// [local.Config].Applied receives each entry once, in log order. [local.Node.Leased] is true only while
 // no other node can have become the owner of this node's shards. A failed join never forms a
 // cluster.
 //

@@ -23,7 +23,7 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 		return func() {}, nil
 	}
 
-	done, err = c.holdOpens(ctx)
+	done, err = c.local.HoldOpens(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,15 +35,15 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 	}
 
 	// An Open whose proposer stopped waiting may not have been applied yet.
-	err = c.raft.Barrier(ctx)
+	err = c.local.Raft.Barrier(ctx)
 	if err == nil {
 		err = c.enact(ctx, func(t *ownership.Table) []ownership.Command {
 			if !t.Live(source.Node, source.Inc) {
 				return nil
 			}
 
-			known := c.evidenceOf(&source)
-			known.Behind = c.profiles.behind(t)
+			known := c.live.EvidenceOf(&source)
+			known.Behind = c.live.Profiles.Behind(t)
 
 			return succession.Aborts(t, source.Node, &known)
 		})
@@ -61,19 +61,19 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 // endsSource reports whether cmd ends a live incarnation that may have stored its shards, or whose former mirrors keep copies.
 func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bool) {
 	if fence, ok := cmd.(ownership.Fence); ok {
-		m = c.record(fence.Node)
+		m = c.local.Member(fence.Node)
 		ends = m.Inc == fence.Inc
 	} else if join, ok := cmd.(ownership.Join); ok {
-		m = c.record(join.Node)
+		m = c.local.Member(join.Node)
 		ends = m.Start != join.Start
 	}
 
-	known := c.absences.of(&m)
+	known := c.live.Absences.Of(&m)
 
-	stored := m.Storage != ownership.StorageNone || known.checkpointed || known.reserved
+	stored := m.Storage != ownership.StorageNone || known.Checkpointed || known.Reserved
 
 	if ends && !stored {
-		c.machine.View(func(t *ownership.Table) { stored = len(c.profiles.behind(t)) > 0 })
+		c.local.Machine.View(func(t *ownership.Table) { stored = len(c.live.Profiles.Behind(t)) > 0 })
 	}
 
 	return m, ends && !m.Fenced && stored
@@ -84,7 +84,7 @@ func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bo
 func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []ownership.Command) error {
 	var cmds []ownership.Command
 
-	c.machine.View(func(t *ownership.Table) { cmds = plan(t) })
+	c.local.Machine.View(func(t *ownership.Table) { cmds = plan(t) })
 
 	for _, cmd := range cmds {
 		r, err := c.proposeAsLeader(ctx, cmd)
@@ -103,7 +103,7 @@ func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []owner
 // proposeAsLeader appends a command that depends on this leader's own observations. It never forwards the command,
 // because a later leader may know more.
 func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
-	entry, err := c.encode(cmd)
+	entry, err := c.local.Encode(cmd)
 	if err != nil {
 		return ownership.Result{}, fmt.Errorf("propose: %w", err)
 	}
@@ -134,5 +134,5 @@ func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Res
 	}
 	defer done()
 
-	return c.appendEntry(ctx, cmd.Type(), entry)
+	return c.local.Append(ctx, cmd.Type(), entry)
 }

@@ -28,9 +28,9 @@ type Follower struct {
 // replayed. The stream ends when stop is closed.
 func (c *Cluster) Follow(index uint64, resume bool, stop <-chan struct{}) *Follower {
 	f := &Follower{c: c, index: index, resume: resume, stop: stop}
-	_, f.led = c.raft.Leader()
+	_, f.led = c.local.Raft.Leader()
 
-	if events, _ := c.gossip.Events(0); len(events) > 0 {
+	if events, _ := c.local.Gossip.Events(0); len(events) > 0 {
 		f.hint = events[len(events)-1].Seq
 	}
 
@@ -47,9 +47,9 @@ func (f *Follower) Next(ctx context.Context) (events []history.Event, more bool)
 		default:
 		}
 
-		entries := f.c.machine.Changed()
-		members := f.c.gossip.Changed()
-		leader := f.c.raft.LeaderChanged()
+		entries := f.c.local.Machine.Changed()
+		members := f.c.local.Gossip.Changed()
+		leader := f.c.local.Raft.LeaderChanged()
 
 		events = append(f.entries(), f.hints()...)
 		if len(events) > 0 {
@@ -71,7 +71,7 @@ func (f *Follower) Next(ctx context.Context) (events []history.Event, more bool)
 // entries returns the next events of the log. If f.resume is set and unread events were discarded, a [history.Gap]
 // event comes first.
 func (f *Follower) entries() []history.Event {
-	events, from := f.c.machine.Events(f.index, followBatch)
+	events, from := f.c.local.Machine.Events(f.index, followBatch)
 
 	if f.index < from && f.resume {
 		events = append([]history.Event{{
@@ -91,7 +91,7 @@ func (f *Follower) entries() []history.Event {
 func (f *Follower) hints() []history.Event {
 	var hints []history.Event
 
-	events, _ := f.c.gossip.Events(f.hint)
+	events, _ := f.c.local.Gossip.Events(f.hint)
 	for i := range events {
 		e := &events[i]
 		f.hint = e.Seq
@@ -102,7 +102,7 @@ func (f *Follower) hints() []history.Event {
 		}
 	}
 
-	_, led := f.c.raft.SettledLeader()
+	_, led := f.c.local.Raft.SettledLeader()
 	if f.led && !led {
 		hints = append(hints, history.Event{Time: time.Now(), Type: history.LeaderLost, Text: "this node sees no leader"})
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
@@ -23,7 +24,7 @@ const forgetEvery = time.Second // interval between checks for dead members to r
 func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	var inc segue.Incarnation
 
-	c.machine.View(func(t *ownership.Table) { inc = t.Members[node].Inc })
+	c.local.Machine.View(func(t *ownership.Table) { inc = t.Members[node].Inc })
 
 	if inc == 0 {
 		return fmt.Errorf("node %s is not a member: %w", node, segue.ErrNotFound)
@@ -31,11 +32,11 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 
 	for {
 		err := error(segue.ErrNoLeader)
-		if leader, led := c.raft.Leader(); led {
-			err = request.OpForceLeave.Tell(ctx, c, leader, &request.NodeBody{Node: node, Inc: inc})
+		if leader, led := c.local.Raft.Leader(); led {
+			err = request.OpForceLeave.Tell(ctx, c.local, leader, &request.NodeBody{Node: node, Inc: inc})
 		}
 
-		if again := errors.Is(err, segue.ErrNoLeader) || errors.Is(err, segue.ErrRetry); !again || !clock.Pause(ctx, retryPause) {
+		if again := errors.Is(err, segue.ErrNoLeader) || errors.Is(err, segue.ErrRetry); !again || !clock.Pause(ctx, local.RetryPause) {
 			if err != nil {
 				return fmt.Errorf("force node %s to leave: %w", node, err)
 			}
@@ -44,7 +45,7 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 		}
 	}
 
-	if err := c.machine.Until(ctx, func(t *ownership.Table) bool { return !t.Live(node, inc) && !t.Awaited(node) }); err != nil {
+	if err := c.local.Machine.Until(ctx, func(t *ownership.Table) bool { return !t.Live(node, inc) && !t.Awaited(node) }); err != nil {
 		return fmt.Errorf("force node %s to leave: %w: %w", node, segue.ErrOutcomeUnknown, err)
 	}
 
@@ -59,7 +60,7 @@ func (c *Cluster) forceLeave(ctx context.Context, _ segue.NodeID, b *request.Nod
 		known bool
 	)
 
-	c.machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
+	c.local.Machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
 
 	if !known || m.Inc != b.Inc {
 		return fmt.Errorf("incarnation %d of node %s is no longer a member: %w", b.Inc, b.Node, segue.ErrRefused)
@@ -68,22 +69,22 @@ func (c *Cluster) forceLeave(ctx context.Context, _ segue.NodeID, b *request.Nod
 	if !m.Fenced && !sabotage.Off(sabotage.Removal) {
 		const advice = "stop it, and it leaves automatically"
 
-		if silent, _ := c.leases.Silence(&m, c.cfg.Clock()); c.leases.Leased(&m, c.cfg.Clock()) {
+		if silent, _ := c.live.Leases.Silence(&m, c.cfg.Clock()); c.live.Leases.Leased(&m, c.cfg.Clock()) {
 			return fmt.Errorf("%s is alive (last contact %v ago): %s: %w", m.Name, silent.Round(time.Millisecond), advice, segue.ErrRefused)
 		}
 
-		if s, err := c.statusOf(ctx, m.Node); err == nil && s.Start == m.Start {
+		if s, err := c.local.StatusOf(ctx, m.Node); err == nil && s.Start == m.Start {
 			return fmt.Errorf("%s is alive and responding: %s: %w", m.Name, advice, segue.ErrRefused)
 		}
 
-		if partner, found := c.leases.silentPartner(&m, c.cfg.Lease, c.cfg.FenceAfter); found {
+		if partner, found := c.live.Leases.SilentPartner(&m, c.cfg.Lease, c.cfg.FenceAfter); found {
 			return fmt.Errorf("%s is in a handoff with %s, which is silent too, and together they may still acknowledge writes: "+
 				"try again after %v of silence: %w", m.Name, partner, c.cfg.FenceAfter, segue.ErrRefused)
 		}
 	}
 
 	if !m.Fenced {
-		if err := c.leases.Evict(&m, c.cfg.Clock()); err != nil {
+		if err := c.live.Leases.Evict(&m, c.cfg.Clock()); err != nil {
 			return err
 		}
 	}
@@ -109,11 +110,11 @@ func (w *work) forget(t *ownership.Table) []ownership.Command {
 	w.forgot = time.Now()
 	maps.DeleteFunc(w.fenced, func(id segue.NodeID, _ time.Time) bool { return !t.Members[id].Fenced })
 	maps.DeleteFunc(w.met, func(id segue.NodeID, m sighting) bool { return t.Members[id].Inc != m.inc })
-	w.c.leases.forget(t)
+	w.c.live.Leases.ForgetLeavers(t)
 
 	var cmds []ownership.Command
 
-	for _, m := range membership.Forgotten(t, w.c.votes, w.sinceFence) {
+	for _, m := range membership.Forgotten(t, w.c.local.Votes, w.sinceFence) {
 		w.c.cfg.Logger.Info("removing a dead node", "node", m.Name, "id", m.Node, "incarnation", m.Inc)
 		cmds = append(cmds, ownership.Leave{Node: m.Node, Inc: m.Inc})
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 )
@@ -17,19 +18,19 @@ const (
 // Conflict describes a second cluster with this one's name and cookie that any member has
 // met within [gossip.ForeignRetention]. It returns nil if there is none.
 func (c *Cluster) Conflict() error {
-	if why := c.Yielding(); why != nil {
+	if why := c.local.Yielding(); why != nil {
 		return why
 	}
 
-	if others := c.gossip.ForeignClusters(); len(others) > 0 {
+	if others := c.local.Gossip.ForeignClusters(); len(others) > 0 {
 		return fmt.Errorf("a second cluster has the same name and cookie: %s at %s belongs to cluster %x, this node to %x; %s",
-			others[0].Member, others[0].Addr, others[0].ID, c.gossip.Meta().Cluster, foreignRemedy)
+			others[0].Member, others[0].Addr, others[0].ID, c.local.Gossip.Meta().Cluster, local.ForeignRemedy)
 	}
 
-	for _, m := range c.gossip.Members() {
-		if inCluster(m) && m.Meta.Flags.Has(gossip.FlagConflict) {
+	for _, m := range c.local.Gossip.Members() {
+		if local.InCluster(m) && m.Meta.Flags.Has(gossip.FlagConflict) {
 			return fmt.Errorf("a second cluster has the same name and cookie: the status and log of %s identify it; %s",
-				m.Name, foreignRemedy)
+				m.Name, local.ForeignRemedy)
 		}
 	}
 
@@ -45,12 +46,12 @@ func (c *Cluster) watchConditions(ctx context.Context) {
 	)
 
 	for clock.Pause(ctx, foreignCheckEvery) {
-		c.yielder.observe()
-		c.yielder.decide()
-		c.refreshMeta()
+		c.local.Yielder.Observe()
+		c.local.Yielder.Decide()
+		c.local.RefreshMeta()
 
-		yields := c.Yielding() != nil
-		met := yields || len(c.gossip.ForeignClusters()) > 0
+		yields := c.local.Yielding() != nil
+		met := yields || len(c.local.Gossip.ForeignClusters()) > 0
 
 		if met && (yields != yielded || time.Since(logged) >= foreignLogEvery) {
 			logged, yielded = time.Now(), yields

@@ -7,13 +7,14 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // form creates a cluster from the expected number of nodes, choosing the smallest IDs if there are more. The node
-// with the smallest ID is the founder, which bootstraps Raft. Every candidate that it knows must first [promise]
+// with the smallest ID is the founder, which bootstraps Raft. Every candidate that it knows must first [local.Promise]
 // to accept no other founder.
 func (j *joiner) form(ctx context.Context) error {
 	blocked := j.mayForm() // check the seeds first, so that the member list below includes the nodes that they reported
@@ -30,7 +31,7 @@ func (j *joiner) form(ctx context.Context) error {
 
 		if m.Meta.Expect != 0 && int(m.Meta.Expect) != j.cfg.Expect {
 			return fmt.Errorf("this node expects %d nodes, node %s expects %d: %w", j.cfg.Expect, m.Name, m.Meta.Expect,
-				adviceError(j.cfg.Terms.ExpectDiffers()))
+				local.AdviceError(j.cfg.Terms.ExpectDiffers()))
 		}
 
 		if m.Meta.Expect != 0 {
@@ -41,7 +42,7 @@ func (j *joiner) form(ctx context.Context) error {
 	slices.SortFunc(ids, func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
 
 	switch {
-	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed), errors.Is(blocked, ErrOlderVersion):
+	case errors.Is(blocked, gossip.ErrCookieMismatch), errors.Is(blocked, errRenamedSeed), errors.Is(blocked, local.ErrOlderVersion):
 		return blocked // more nodes would not help
 	case len(ids) < j.cfg.Expect:
 		return j.tooFew(ctx, len(ids))
@@ -64,10 +65,10 @@ func (j *joiner) tooFew(ctx context.Context, found int) error {
 	return j.withSeedFailure(ctx, err)
 }
 
-// found bootstraps a cluster whose voters are the first [Config].Expect candidates in ids.
+// found bootstraps a cluster whose voters are the first [local.Config].Expect candidates in ids.
 func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 	for _, id := range ids[1:] {
-		s, err := j.c.statusOf(ctx, id)
+		s, err := j.c.local.StatusOf(ctx, id)
 		if err != nil {
 			return fmt.Errorf("node %s is not responding: %w", id, err)
 		}
@@ -93,7 +94,7 @@ func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 // reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. With a shared
 // store there is no warning, because the store reports its own contents.
 func (j *joiner) reportEmptyStart(ctx context.Context) {
-	if j.cfg.JoinListsAll && !j.c.promise.founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
+	if j.cfg.JoinListsAll && !j.c.local.Promise.Founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
 		j.cfg.Logger.WarnContext(ctx, "found no node of an earlier cluster; the new cluster started empty")
 	}
 }
@@ -110,12 +111,12 @@ func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *request
 // promiseTo makes a promise to the founder b.Node, or releases it if b.Ends is set.
 func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 	if b.Ends {
-		j.c.promise.end(b)
+		j.c.local.Promise.End(b)
 
 		return nil
 	}
 
-	if id, _ := j.c.identityOfCluster(); j.raft.HasState() || (id != ownership.ClusterID{}) {
+	if id, _ := j.c.local.Cluster(); j.raft.HasState() || (id != ownership.ClusterID{}) {
 		return fmt.Errorf("node %s already belongs to a cluster: %w", j.id, segue.ErrRefused)
 	}
 
@@ -127,7 +128,7 @@ func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 		return fmt.Errorf("%s: %s: %w", j.cfg.Name, err.Error(), segue.ErrRetry)
 	}
 
-	given := j.c.promise.give(b)
+	given := j.c.local.Promise.Give(b)
 
 	switch given.Node {
 	case b.Node:
@@ -136,14 +137,14 @@ func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 		return fmt.Errorf("node %s is also trying to form the cluster: %w", j.id, segue.ErrRetry)
 	}
 
-	s, err := j.c.statusOf(ctx, given.Node)
+	s, err := j.c.local.StatusOf(ctx, given.Node)
 	if err != nil {
 		return fmt.Errorf("node %s was about to form the cluster but is not responding to node %s; if it is permanently gone, "+
 			"restart node %s: %w", given.Node, j.id, j.id, segue.ErrRetry)
 	}
 
 	if s.Node == given.Node && s.Virgin && s.Founder != given.Node {
-		j.c.promise.end(given)
+		j.c.local.Promise.End(given)
 	}
 
 	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", j.id, given.Node, segue.ErrRetry)
@@ -151,7 +152,7 @@ func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 
 // promises collects a promise from each candidate in ids, which begins with this node.
 func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
-	b := request.PromiseBody{Node: j.id, Try: j.c.seq.Add(1)}
+	b := request.PromiseBody{Node: j.id, Try: j.c.local.Seq.Add(1)}
 
 	for i, id := range ids {
 		err := j.askPromise(ctx, id, b)
@@ -171,8 +172,8 @@ func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
 }
 
 func (j *joiner) askPromise(ctx context.Context, id segue.NodeID, b request.PromiseBody) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 
-	return request.OpPromise.Tell(ctx, j.c, id, &b)
+	return request.OpPromise.Tell(ctx, j.c.local, id, &b)
 }

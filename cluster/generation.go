@@ -25,35 +25,33 @@ const (
 
 // writeGenesis makes one attempt to append the first entry of a new cluster. It runs on the leader.
 func (w *work) writeGenesis(ctx context.Context) {
-	c := w.c
-
-	generation, err := c.firstGeneration(ctx)
+	generation, err := w.c.firstGeneration(ctx)
 	if err != nil {
 		// The cause is not wrapped, because joining nodes receive this error and exit on some codes.
 		err = fmt.Errorf("not forming a cluster until the shared store can be read; check its settings and that it is running: %s: %w",
 			err.Error(), segue.ErrRetry)
-		c.unformed.Store(&err)
+		w.c.unformed.Store(&err)
 		clock.Pause(ctx, generationRetry)
 
 		return
 	}
 
-	c.unformed.Store(nil)
+	w.c.unformed.Store(nil)
 
 	g := ownership.Genesis{
-		Cluster: c.cfg.Keys.Cluster(), Generation: generation, Shards: c.cfg.Shards, Hash: ownership.ShardHash,
-		Expect: uint8(max(c.cfg.Expect, 1)),
+		Cluster: w.c.cfg.Keys.Cluster(), Generation: generation, Shards: w.c.cfg.Shards, Hash: ownership.ShardHash,
+		Expect: uint8(max(w.c.cfg.Expect, 1)),
 	}
 
 	_, _ = rand.Read(g.ID[:]) // never fails
 
-	c.yielder.tracker.Founding(c.yielder.now(), precedence.ID(g.ID[:]))
+	w.c.local.Yielder.Tracker.Founding(w.c.local.Yielder.Now(), precedence.ID(g.ID[:]))
 	w.propose(ctx, g)
 }
 
 // whyUnformed returns the error that keeps this leader from forming the cluster, if any.
 func (c *Cluster) whyUnformed() error {
-	if err := c.unformed.Load(); err != nil && c.Shards() == 0 {
+	if err := c.unformed.Load(); err != nil && c.local.Shards() == 0 {
 		return *err
 	}
 
@@ -72,12 +70,12 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 
 	var errs []error
 
-	for _, m := range c.gossip.Members() {
+	for _, m := range c.local.Gossip.Members() {
 		if m.Self || !m.Status.Live() || ownership.StorageOf(m.Start) != ownership.StorageShared {
 			continue
 		}
 
-		b, err := request.OpGeneration.Ask(ctx, c, m.Node, &struct{}{})
+		b, err := request.OpGeneration.Ask(ctx, c.local, m.Node, &struct{}{})
 		if err == nil {
 			return b.First, nil
 		}
@@ -112,11 +110,11 @@ func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
 
 	return slices.DeleteFunc(hosts, func(id segue.NodeID) bool {
 		m := t.Members[id]
-		if !c.leases.Leased(&m, c.cfg.Clock()) {
+		if !c.live.Leases.Leased(&m, c.cfg.Clock()) {
 			return true
 		}
 
-		p := c.profiles.of(&m).Profile // t.Profiles may predate the lease
+		p := c.live.Profiles.Of(&m).Profile // t.Profiles may predate the lease
 
 		return p.Unverified && (storage == ownership.StorageShared || p.StorageFault != "")
 	})
@@ -140,7 +138,7 @@ func firstStorage(t *ownership.Table) ownership.Storage {
 
 // sharedStoreJoins reports whether gossip shows a node that is about to bring the first shared store to the cluster.
 func (c *Cluster) sharedStoreJoins(t *ownership.Table) bool {
-	return firstStorage(t) != ownership.StorageShared && slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool {
+	return firstStorage(t) != ownership.StorageShared && slices.ContainsFunc(c.local.Gossip.Members(), func(m gossip.Member) bool {
 		return m.Status.Live() && ownership.StorageOf(m.Start) == ownership.StorageShared && t.Members[m.Node].Start != m.Start
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/deathwatch"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
@@ -24,7 +25,7 @@ const enterEvery = 100 * time.Millisecond // interval between attempts to join
 // the leader's side.
 type joiner struct {
 	c      *Cluster
-	cfg    *Config
+	cfg    *local.Config
 	id     segue.NodeID
 	gossip *gossip.Gossip
 	raft   *consensus.Raft
@@ -49,7 +50,7 @@ type joiner struct {
 
 func newJoiner(c *Cluster) *joiner {
 	return &joiner{
-		c: c, cfg: &c.cfg, id: c.id, gossip: c.gossip, raft: c.raft, claimed: c.cfg.Claim.Build.ID == "",
+		c: c, cfg: c.cfg, id: c.local.ID, gossip: c.local.Gossip, raft: c.local.Raft, claimed: c.cfg.Claim.Build.ID == "",
 		admitted: make(chan struct{}, 1), retry: make(chan struct{}, 1), why: errNotRun,
 	}
 }
@@ -57,7 +58,7 @@ func newJoiner(c *Cluster) *joiner {
 // enter joins the cluster that the seeds lead to. It forms a new cluster instead if all expected nodes are present
 // and none belongs to one. A failed join is retried unless the error is permanent, and never forms a cluster.
 func (j *joiner) enter(ctx context.Context) error {
-	if m, known := j.c.remembered.Members[j.id]; known && m.Name != j.cfg.Name.String() {
+	if m, known := j.c.local.Remembered.Members[j.id]; known && m.Name != j.cfg.Name.String() {
 		j.cfg.Logger.WarnContext(ctx, "data directory belongs to a node with another name", "node", j.id, "name", m.Name)
 	}
 
@@ -69,9 +70,9 @@ func (j *joiner) enter(ctx context.Context) error {
 
 		switch {
 		case err == nil:
-			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.c.Inc()))
+			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.c.local.Inc()))
 			j.reportEmptyStart(ctx)
-			j.c.refreshMeta()
+			j.c.local.RefreshMeta()
 
 			return nil
 		case errors.Is(err, segue.ErrDuplicateName), errors.Is(err, segue.ErrFenced), errors.Is(err, segue.ErrUnsupported),
@@ -97,7 +98,7 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 		return err
 	}
 
-	if j.c.branch.mustYield() {
+	if j.c.local.Branch.MustYield() {
 		return errSuperseded
 	}
 
@@ -112,7 +113,7 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 	}
 
 	switch {
-	case slices.ContainsFunc(peers, inCluster):
+	case slices.ContainsFunc(peers, local.InCluster):
 		return j.join(ctx)
 	case j.cfg.Expect > 0:
 		return j.form(ctx)
@@ -135,11 +136,11 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 func (j *joiner) checkName(ctx context.Context) error {
 	for _, d := range j.gossip.Duplicates() {
 		for _, m := range d.Members {
-			if m.Self || m.Name != j.cfg.Name || m.Node == j.id || (m.Start > j.c.start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
+			if m.Self || m.Name != j.cfg.Name || m.Node == j.id || (m.Start > j.c.local.Start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
 				continue
 			}
 
-			s, err := j.c.statusOf(ctx, m.Node)
+			s, err := j.c.local.StatusOf(ctx, m.Node)
 			if err == nil && s.Node == m.Node && s.Name == j.cfg.Name.String() {
 				return fmt.Errorf("node %s at %s is also named %s; give this node another name, for example one that includes its port: %w",
 					m.Node, m.GossipAddr, j.cfg.Name, segue.ErrDuplicateName)
@@ -152,10 +153,10 @@ func (j *joiner) checkName(ctx context.Context) error {
 
 // join asks the leader to admit this node, and waits until the local table shows it as a member.
 func (j *joiner) join(ctx context.Context) error {
-	ask, cancel := j.c.withCommits(ctx, 5*askTimeout, fenceCommits)
+	ask, cancel := j.c.local.WithCommits(ctx, 5*local.AskTimeout, local.FenceCommits)
 	defer cancel()
 
-	leader, err := j.c.findLeader(ask)
+	leader, err := j.c.local.FindLeader(ask)
 	if err != nil {
 		return j.leaderless(ctx, err)
 	}
@@ -177,8 +178,8 @@ func (j *joiner) join(ctx context.Context) error {
 	}
 
 	req := ownership.Join{
-		Node: j.id, Start: j.c.start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.c.addrs(),
-		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.store.Durable(),
+		Node: j.id, Start: j.c.local.Start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.c.local.Addrs(),
+		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.local.Store.Durable(),
 		Voters: uint8(j.cfg.Voters),
 	}
 	if j.cfg.Network == nil {
@@ -189,7 +190,7 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", segue.ErrStopping)
 	}
 
-	inc, err := request.OpJoin.Ask(ask, j.c, leader, &req)
+	inc, err := request.OpJoin.Ask(ask, j.c.local, leader, &req)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -199,14 +200,14 @@ func (j *joiner) join(ctx context.Context) error {
 	default: // an earlier attempt has already signaled that the leader accepted
 	}
 
-	err = j.c.machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.id].Inc >= inc })
-	if write := j.c.disks.own(); err != nil && write >= time.Second {
+	err = j.c.local.Machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.id].Inc >= inc })
+	if write := j.c.local.Disks.Own(); err != nil && write >= time.Second {
 		return fmt.Errorf("join: a write to the Raft log takes %v; check the disk of %s: %w", write.Round(time.Second), j.cfg.DataDir, err)
 	}
 
 	if err != nil {
 		return fmt.Errorf("join: the Raft log is not arriving; check that peers can reach this node's data port, %s: %w",
-			j.c.DataAddr(), err)
+			j.c.local.DataAddr(), err)
 	}
 
 	if err := j.raiseLevel(ask); err != nil {
@@ -217,7 +218,7 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", err)
 	}
 
-	return j.c.becomeMember(inc)
+	return j.c.local.BecomeMember(inc)
 }
 
 // raiseLevel enables all commands before this node serves.
@@ -226,13 +227,13 @@ func (j *joiner) join(ctx context.Context) error {
 func (j *joiner) raiseLevel(ctx context.Context) error {
 	var level uint32
 
-	j.c.machine.View(func(t *ownership.Table) { level = t.Level })
+	j.c.local.Machine.View(func(t *ownership.Table) { level = t.Level })
 
 	if level >= ownership.MaxLevel {
 		return nil
 	}
 
-	r, err := j.c.Propose(ctx, ownership.SetLevel{Level: ownership.MaxLevel})
+	r, err := j.c.local.Propose(ctx, ownership.SetLevel{Level: ownership.MaxLevel})
 
 	return errors.Join(err, r.Err())
 }
@@ -243,14 +244,14 @@ func (j *joiner) declareAutomatic(ctx context.Context, leader segue.NodeID) erro
 		return nil
 	}
 
-	cmds, _ := notes.Automatic.Of(j.c.start).Read(ownership.New()).Commands(notes.Marker{}) // a marker always encodes
+	cmds, _ := notes.Automatic.Of(j.c.local.Start).Read(ownership.New()).Commands(notes.Marker{}) // a marker always encodes
 
-	entry, err := j.c.encode(cmds[0])
+	entry, err := j.c.local.Encode(cmds[0])
 	if err != nil {
 		return err
 	}
 
-	r, err := request.OpPropose.Ask(ctx, j.c, leader, &request.ProposeBody{Entry: entry})
+	r, err := request.OpPropose.Ask(ctx, j.c.local, leader, &request.ProposeBody{Entry: entry})
 	if err == nil && slices.ContainsFunc(r.Verdicts, func(v ownership.Verdict) bool { return v.Refusal == ownership.RefusedUnformed }) {
 		return fmt.Errorf("the cluster is still forming: %w", segue.ErrRetry)
 	}
@@ -267,8 +268,8 @@ func (j *joiner) leaderless(ctx context.Context, err error) error {
 		j.ledUntil = time.Now()
 	}
 
-	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*j.c.electionLimit() {
-		err = fmt.Errorf("%w%w", err, adviceError(advice))
+	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*j.c.local.ElectionLimit() {
+		err = fmt.Errorf("%w%w", err, local.AdviceError(advice))
 	}
 
 	return j.withSeedFailure(ctx, err)
@@ -304,7 +305,7 @@ func (j *joiner) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) e
 		return nil
 	}
 
-	return j.c.reportCheckpoint(ctx, leader, &request.NodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.start})
+	return j.c.live.ReportCheckpoint(ctx, leader, &request.NodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.local.Start})
 }
 
 // errSuperseded keeps a node from joining until it has given up its branch.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
@@ -20,7 +21,7 @@ const maxClockWitnesses = 8
 // as it has joined, so it must know by then whether its own clock may be wrong.
 func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 	if leader != j.id {
-		_, err := j.c.statusOf(ctx, leader) // also updates [Cluster.DiskAllowance] for the next attempt
+		_, err := j.c.local.StatusOf(ctx, leader) // also updates [local.Node.DiskAllowance] for the next attempt
 
 		return err
 	}
@@ -54,7 +55,7 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 		}
 
 		asking.Go(func() {
-			if _, err := j.c.statusOf(ctx, s.ID); err == nil {
+			if _, err := j.c.local.StatusOf(ctx, s.ID); err == nil {
 				read.Store(true)
 				cancel()
 			}
@@ -73,17 +74,17 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 // readWitnesses reads the clocks of the peers that are running when a sole voter restarts. The peers need not be
 // members: when nodes stop one by one, only the last remains a member, and the others wait for it after they restart.
 func (j *joiner) readWitnesses(ctx context.Context) {
-	if !j.c.remembered.Formed() || j.c.clockPeers.Load() != nil {
+	if !j.c.local.Remembered.Formed() || j.c.local.ClockPeers.Load() != nil {
 		return
 	}
 
-	for began := time.Now(); !j.gossip.JoinState().Looked && time.Since(began) < askTimeout; {
-		if !clock.Pause(ctx, urgentPause) {
+	for began := time.Now(); !j.gossip.JoinState().Looked && time.Since(began) < local.AskTimeout; {
+		if !clock.Pause(ctx, local.UrgentPause) {
 			return
 		}
 	}
 
-	peers := j.c.serverIDs()
+	peers := j.c.local.ServerIDs()
 
 	for _, m := range j.gossip.Members() {
 		if m.Status.Live() && !slices.Contains(peers, m.Node) {
@@ -98,7 +99,7 @@ func (j *joiner) readWitnesses(ctx context.Context) {
 
 	for i := range read {
 		asking.Go(func() {
-			if _, err := j.c.statusOf(ctx, peers[i]); err == nil {
+			if _, err := j.c.local.StatusOf(ctx, peers[i]); err == nil {
 				read[i] = peers[i]
 			}
 		})
@@ -107,5 +108,5 @@ func (j *joiner) readWitnesses(ctx context.Context) {
 	asking.Wait()
 
 	read = slices.DeleteFunc(read, segue.NodeID.IsZero)
-	j.c.clockPeers.Store(&read)
+	j.c.local.ClockPeers.Store(&read)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/liveness"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/history"
@@ -27,13 +29,13 @@ const (
 // done.
 func (c *Cluster) leadWhenElected(ctx context.Context) {
 	for {
-		changed := c.raft.LeaderChanged()
+		changed := c.local.Raft.LeaderChanged()
 
-		if c.raft.IsLeader() {
+		if c.local.Raft.IsLeader() {
 			c.lead(ctx)
 		}
 
-		c.refreshMeta()
+		c.local.RefreshMeta()
 
 		select {
 		case <-changed:
@@ -56,7 +58,7 @@ func (c *Cluster) lead(ctx context.Context) {
 		cancel()
 	})
 
-	term, member := c.raft.Term(), c.Joined()
+	term, member := c.local.Raft.Term(), c.local.Joined()
 
 	watching.Go(func() { c.stepDownIfUnfit(ctx, term) })
 
@@ -64,12 +66,11 @@ func (c *Cluster) lead(ctx context.Context) {
 		return
 	}
 
-	c.ledTerm.Store(term)
-	c.leases.lead(c.lastGrant.Load())
-	defer c.leases.Resign()
+	c.live.Lead(term)
+	defer c.live.Leases.Resign()
 
-	c.cfg.Logger.InfoContext(ctx, "this node is now the leader", "term", c.raft.Term())
-	c.refreshMeta()
+	c.cfg.Logger.InfoContext(ctx, "this node is now the leader", "term", c.local.Raft.Term())
+	c.local.RefreshMeta()
 
 	c.forgetLeavers()
 
@@ -87,7 +88,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer tick.Stop()
 
 	for {
-		changed := c.machine.Changed()
+		changed := c.local.Machine.Changed()
 		w.duties(ctx)
 
 		select {
@@ -95,7 +96,7 @@ func (c *Cluster) lead(ctx context.Context) {
 			if !clock.Pause(ctx, dutyEvery/10) { // let a burst of entries pass
 				return
 			}
-		case <-c.wakeDuties:
+		case <-c.live.Changed:
 		case <-tick.C:
 		case <-ctx.Done():
 			return
@@ -108,13 +109,13 @@ func (c *Cluster) lead(ctx context.Context) {
 // [history.Mark], which saves a commit before the first takeover.
 func (c *Cluster) applyEarlierTerms(ctx context.Context, mark bool) bool {
 	for {
-		attempt, cancel := context.WithTimeout(ctx, maxAllowance) // the voters' disks are not known yet
+		attempt, cancel := context.WithTimeout(ctx, local.MaxAllowance) // the voters' disks are not known yet
 
 		var err error
 		if mark {
 			_, err = c.proposeAsLeader(attempt, history.Mark())
 		} else {
-			err = c.raft.Barrier(attempt)
+			err = c.local.Raft.Barrier(attempt)
 		}
 
 		cancel()
@@ -134,10 +135,10 @@ func (c *Cluster) applyEarlierTerms(ctx context.Context, mark bool) bool {
 // whileLeading returns when this node does not lead any more, or leads in a later term: another leader may have
 // granted leases in between.
 func (c *Cluster) whileLeading(ctx context.Context) {
-	for term := c.raft.Term(); ; {
-		changed := c.raft.LeaderChanged()
+	for term := c.local.Raft.Term(); ; {
+		changed := c.local.Raft.LeaderChanged()
 
-		if !c.raft.IsLeader() || c.raft.Term() != term {
+		if !c.local.Raft.IsLeader() || c.local.Raft.Term() != term {
 			return
 		}
 
@@ -188,10 +189,10 @@ func (w *work) duties(ctx context.Context) {
 		partitioned, formed bool
 	)
 
-	w.c.machine.View(func(t *ownership.Table) {
+	w.c.local.Machine.View(func(t *ownership.Table) {
 		if t.Index != w.declaredAt {
 			w.declaredAt = t.Index
-			w.c.leases.Declare(declaredWaits(t))
+			w.c.live.Leases.Declare(liveness.DeclaredWaits(t))
 		}
 
 		partitioned, formed = w.partlyPartitioned(t), t.Formed()
@@ -199,7 +200,7 @@ func (w *work) duties(ctx context.Context) {
 		if formed && !partitioned {
 			w.report(t)
 			w.c.hearOlderMembers(t)
-			cmds = w.decide(w.c.profiles.annotate(t))
+			cmds = w.decide(w.c.live.Profiles.Annotate(t))
 		}
 	})
 
@@ -212,7 +213,7 @@ func (w *work) duties(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
 
-	slots := make(chan struct{}, maxDuties)
+	slots := make(chan struct{}, local.MaxDuties)
 
 	for _, cmd := range cmds {
 		// Calls are waiting for a dead owner's shards, so those commands are proposed concurrently and share a log
@@ -233,7 +234,7 @@ func (w *work) duties(ctx context.Context) {
 }
 
 func (w *work) propose(ctx context.Context, cmd ownership.Command) {
-	ctx, cancel := w.c.withCommits(ctx, dutyTimeout, fenceCommits)
+	ctx, cancel := w.c.local.WithCommits(ctx, local.DutyTimeout, local.FenceCommits)
 	defer cancel()
 
 	r, err := w.submit(ctx, cmd)
@@ -257,7 +258,7 @@ func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Res
 		return w.c.proposeAsLeader(ctx, cmd)
 	}
 
-	return w.c.Propose(ctx, cmd)
+	return w.c.local.Propose(ctx, cmd)
 }
 
 // decide returns the most urgent commands that follow from the table and the leader's knowledge of the nodes.
@@ -265,7 +266,7 @@ func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Res
 func (w *work) decide(t *ownership.Table) []ownership.Command {
 	w.looks++
 
-	if !w.confirmed && t.Members[w.c.id].Start == w.c.start {
+	if !w.confirmed && t.Members[w.c.local.ID].Start == w.c.local.Start {
 		w.confirmed = true
 
 		return []ownership.Command{history.Mark()}
@@ -300,7 +301,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	now := w.c.phase.now(w.c.cfg.Clock(), w.c.cfg.Time.Now())
+	now := w.c.local.Phase.Now(w.c.cfg.Clock(), w.c.cfg.Time.Now())
 
 	judgement := w.c.cfg.Judgement()
 
@@ -383,7 +384,7 @@ func (w *work) dismiss(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 
 	for id := range w.c.leavers() {
-		if m, member := t.Members[id]; member && !w.c.inRaft(id) && !membership.Needed(t, id) {
+		if m, member := t.Members[id]; member && !w.c.local.InRaft(id) && !membership.Needed(t, id) {
 			cmds = append(cmds, ownership.Leave{Node: id, Inc: m.Inc})
 		}
 	}
@@ -425,7 +426,7 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 func (w *work) drain(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 
-	for _, id := range sorted(t.Members) {
+	for _, id := range local.SortedIDs(t.Members) {
 		if m := t.Members[id]; !halfReserved(t, &m) {
 			cmds = append(cmds, placement.Drain(t, id)...)
 		}

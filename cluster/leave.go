@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/base/clock"
@@ -42,13 +43,13 @@ func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
 		return fmt.Errorf("leave: %w", err)
 	}
 
-	inc := c.Inc()
+	inc := c.local.Inc()
 	if inc == 0 {
 		return nil
 	}
 
-	c.stop.Apply(stopstate.Leave)
-	c.refreshMeta()
+	c.local.Stop.Apply(stopstate.Leave)
+	c.local.RefreshMeta()
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -69,7 +70,7 @@ func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
 		return fmt.Errorf("leave: %w", err)
 	}
 
-	c.machine.Stop() // no more entries will arrive, so release the callers that wait for one
+	c.local.Machine.Stop() // no more entries will arrive, so release the callers that wait for one
 
 	return nil
 }
@@ -77,14 +78,14 @@ func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
 // Guide returns a node with a current table, for use after this node has left and stopped
 // receiving the log. It is zero before that, or if there is none.
 func (c *Cluster) Guide() (guide segue.NodeID) {
-	if !c.machine.Stopped() {
+	if !c.local.Machine.Stopped() {
 		return guide
 	}
 
 	// Only gossip stays current. The choice is random, so that a retry can avoid a node that is gone or hosts nothing.
-	members := c.gossip.Members()
+	members := c.local.Gossip.Members()
 	for _, i := range rand.Perm(len(members)) {
-		if m := &members[i]; m.Meta.Node != c.id && m.Status.Live() {
+		if m := &members[i]; m.Meta.Node != c.local.ID && m.Status.Live() {
 			guide = m.Meta.Node
 
 			if !m.Meta.Flags.Has(gossip.FlagStopping) {
@@ -98,9 +99,9 @@ func (c *Cluster) Guide() (guide segue.NodeID) {
 
 // leave drains this node, and then repeats its request to leave until it has been removed.
 func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded func()) error {
-	mark := ownership.Drain{Node: c.id, Inc: inc, On: true}
+	mark := ownership.Drain{Node: c.local.ID, Inc: inc, On: true}
 
-	marked, err := c.Propose(ctx, mark)
+	marked, err := c.local.Propose(ctx, mark)
 	if err != nil {
 		return err
 	}
@@ -111,9 +112,9 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 	defer keeping.Wait()
 	defer cancel()
 
-	keeping.Go(func() { keepMark(ctx, c, mark, marked.Index) })
+	keeping.Go(func() { keepMark(ctx, c.local, mark, marked.Index) })
 
-	c.refreshMeta()
+	c.local.RefreshMeta()
 
 	err = c.drained(ctx)
 	drainEnded()
@@ -121,7 +122,7 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 		return err
 	}
 
-	c.stop.Apply(stopstate.Drained)
+	c.local.Stop.Apply(stopstate.Drained)
 
 	for began := time.Now(); ; {
 		why := c.askToLeave(ctx, inc)
@@ -133,7 +134,7 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 			return ErrNobody
 		}
 
-		if !clock.Pause(ctx, eagerPause(began, leaveEvery)) {
+		if !clock.Pause(ctx, local.EagerPause(began, leaveEvery)) {
 			return why
 		}
 	}
@@ -148,9 +149,9 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 	told := false
 
 	for clock.Pause(ctx, leaveEvery) {
-		if _, ok := c.raft.Leader(); ok {
+		if _, ok := c.local.Raft.Leader(); ok {
 			led, told = time.Now(), false
-		} else if !told && time.Since(led) > c.electionLimit() {
+		} else if !told && time.Since(led) > c.local.ElectionLimit() {
 			told = true
 
 			c.cfg.Logger.WarnContext(ctx, "no leader; cannot hand off shards",
@@ -158,7 +159,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 		}
 
 		// Just after startup gossip may not have found any peer, so the table is consulted too.
-		unmet := !c.gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
+		unmet := !c.local.Gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
 
 		if c.cfg.AwaitsSuccessor() || c.othersStay() || (unmet && c.memberStays()) {
 			last = time.Now()
@@ -174,9 +175,9 @@ func (c *Cluster) handOn(ctx context.Context) {
 	for clock.Pause(ctx, leaveEvery) {
 		var cmds []ownership.Command
 
-		c.machine.View(func(t *ownership.Table) {
-			if t.Members[c.id].Draining {
-				cmds = placement.HandOn(t.WithProfiles(c.Restricted()), c.id)
+		c.local.Machine.View(func(t *ownership.Table) {
+			if t.Members[c.local.ID].Draining {
+				cmds = placement.HandOn(t.WithProfiles(c.live.Restricted()), c.local.ID)
 			}
 		})
 
@@ -186,7 +187,7 @@ func (c *Cluster) handOn(ctx context.Context) {
 		}
 
 		for _, cmd := range cmds {
-			if _, err := c.Propose(ctx, cmd); err != nil {
+			if _, err := c.local.Propose(ctx, cmd); err != nil {
 				return // ctx is done
 			}
 		}
@@ -198,13 +199,13 @@ func (c *Cluster) handOn(ctx context.Context) {
 func (c *Cluster) othersStay() bool {
 	members := map[segue.NodeID]bool{}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			members[id] = !m.Fenced && !m.Draining
 		}
 	})
 
-	return slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool {
+	return slices.ContainsFunc(c.local.Gossip.Members(), func(m gossip.Member) bool {
 		return stays(&m, members[m.Node], c.cfg.FenceAfter)
 	})
 }
@@ -221,12 +222,12 @@ func stays(m *gossip.Member, member bool, fenceAfter time.Duration) bool {
 
 // askToLeave sends one request to leave. It returns nil if this node has been removed, or else the reason why not.
 func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
-	leader, err := c.findLeader(ctx)
+	leader, err := c.local.FindLeader(ctx)
 	if err != nil {
 		return err
 	}
 
-	r, err := request.OpLeave.Ask(ctx, c, leader, &request.NodeBody{Node: c.id, Inc: inc})
+	r, err := request.OpLeave.Ask(ctx, c.local, leader, &request.NodeBody{Node: c.local.ID, Inc: inc})
 	if err != nil {
 		return err
 	}
@@ -240,7 +241,7 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 
 // memberStays reports whether the table has another member that is neither fenced nor draining.
 func (c *Cluster) memberStays() (stays bool) {
-	c.machine.View(func(t *ownership.Table) { stays = staysBeside(t, c.id) })
+	c.local.Machine.View(func(t *ownership.Table) { stays = local.StaysBeside(t, c.local.ID) })
 
 	return stays
 }
@@ -254,13 +255,13 @@ func (c *Cluster) expectsPeer() bool {
 
 	starts := map[segue.NodeID]uint64{}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			starts[id] = m.Start
 		}
 	})
 
-	return slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool {
+	return slices.ContainsFunc(c.local.Gossip.Members(), func(m gossip.Member) bool {
 		return comes(&m, starts[m.Node], c.cfg.FenceAfter)
 	})
 }
@@ -277,8 +278,8 @@ func (c *Cluster) drained(ctx context.Context) error {
 	for {
 		nobody := false
 
-		err := c.machine.Until(ctx, func(t *ownership.Table) bool {
-			needed := membership.Needed(t, c.id)
+		err := c.local.Machine.Until(ctx, func(t *ownership.Table) bool {
+			needed := membership.Needed(t, c.local.ID)
 			nobody = needed && len(placement.Eligible(t, placement.Any)) == 0
 
 			return nobody || !needed

@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -22,7 +23,7 @@ const togetherWithin = 500 * time.Millisecond
 // replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
 // holds nothing and is draining, which prevents new assignments.
 func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
-	if !c.leadsWithLog() {
+	if !c.live.LeadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
@@ -30,13 +31,13 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody
 
 	var member, free, together bool
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		m := t.Members[node]
 		member, free = m.Inc == inc, m.Draining && !membership.Needed(t, node)
-		together = !staysBeside(t, node) || c.gathering(t)
+		together = !local.StaysBeside(t, node) || c.gathering(t)
 	})
 
-	inRaft := c.inRaft(node)
+	inRaft := c.local.InRaft(node)
 
 	switch {
 	case member && !free:
@@ -56,11 +57,11 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody
 
 	if _, asked := c.leaving[node]; !asked {
 		c.leaving[node] = time.Now()
-		wake(c.wakeVoters)
+		local.Wake(c.wakeVoters)
 	}
 
 	if !inRaft {
-		wake(c.wakeDuties)
+		local.Wake(c.live.Changed)
 	}
 
 	return &request.LeaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil
@@ -78,7 +79,7 @@ func (c *Cluster) leavers() map[segue.NodeID]time.Time {
 // forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
 // their requests. It also records the drains in progress, so that [Cluster.gathering] does not treat them as new.
 func (c *Cluster) forgetLeavers() {
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		c.leaveMu.Lock()
 		defer c.leaveMu.Unlock()
 
@@ -99,11 +100,11 @@ func (c *Cluster) forgetLeavers() {
 // releaseVote handles [request.OpResign] on the leader: the node is taken out of Raft's configuration
 // like one that leaves, although it still owns shards.
 func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
-	if !c.leadsWithLog() {
+	if !c.live.LeadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
-	if c.record(b.Node).Inc > b.Inc {
+	if c.local.Member(b.Node).Inc > b.Inc {
 		return &request.LeaveBody{Gone: true}, nil
 	}
 
@@ -113,7 +114,7 @@ func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *request.Node
 	}
 	c.leaveMu.Unlock()
 
-	return &request.LeaveBody{Gone: !c.inRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
+	return &request.LeaveBody{Gone: !c.local.InRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
 }
 
 // gathering reports whether a drain began so recently that the whole cluster may be stopping. Moving the node's shards,

@@ -34,17 +34,17 @@ type Lineage struct {
 	PartialMirror segue.Incarnation
 }
 
-// Lineage returns the lineage of a shard. It must not be called within [Cluster.Table].
+// Lineage returns the lineage of a shard. It must not be called within [local.Node.Table].
 func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
-	c.machine.View(func(t *ownership.Table) {
-		past := c.machine.Lineage(shard)
+	c.local.Machine.View(func(t *ownership.Table) {
+		past := c.local.Machine.Lineage(shard)
 		l.Inherited, l.Outdated = past.Shared, segue.Token{Generation: past.Generation, Epoch: past.Epoch}
-		l.Unused = c.machine.Usage(shard).Unused
+		l.Unused = c.local.Machine.Usage(shard).Unused
 		copy(l.Owners[:], past.Owners)
 		copy(l.Holders[:], past.Holders)
 		l.Heir = past.Heir
 
-		if former := c.machine.FormerMirror(shard); former.Partial {
+		if former := c.local.Machine.FormerMirror(shard); former.Partial {
 			l.PartialMirror = former.Inc
 		}
 
@@ -53,23 +53,23 @@ func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
 		}
 
 		if s := t.At(shard); s != nil && !s.Owner.IsZero() {
-			l.Storage = c.machine.OwnerStorage(s)
+			l.Storage = c.local.Machine.OwnerStorage(s)
 		}
 	})
 
 	return l
 }
 
-// KeptUnknown is the incarnation that [Config].Kept returns while it cannot tell what the node has stored. A node
+// KeptUnknown is the incarnation that [local.Config].Kept returns while it cannot tell what the node has stored. A node
 // reports the shards of its oldest incarnation first, and this value is below every real incarnation. The leader
 // therefore expects further reports, and does not reassign the node's shards.
 const KeptUnknown segue.Incarnation = succession.Unknown
 
 // MirroredBy returns the former incarnation of this node that was still a shard's mirror when the given owner
 // stopped serving, and so has all its acknowledged writes, or 0. While that owner is live, the answer includes a
-// mirror whose proof is pending, so that it keeps its copy. It may be called within [Cluster.Table].
+// mirror whose proof is pending, so that it keeps its copy. It may be called within [local.Node.Table].
 func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue.Incarnation {
-	if former := c.machine.FormerMirror(shard); former.Node == c.id && former.OwnerInc == owner {
+	if former := c.local.Machine.FormerMirror(shard); former.Node == c.local.ID && former.OwnerInc == owner {
 		return former.Inc
 	}
 

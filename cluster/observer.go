@@ -28,10 +28,10 @@ const (
 // relayLog answers [request.OpPull].
 func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *request.PullBody) (*request.PulledBody, error) {
 	if b.Request == nil {
-		return &request.PulledBody{Servers: c.serverIDs()}, nil
+		return &request.PulledBody{Servers: c.local.ServerIDs()}, nil
 	}
 
-	batch, err := c.raft.Relay(ctx, from, b.Request, relayHold)
+	batch, err := c.local.Raft.Relay(ctx, from, b.Request, relayHold)
 
 	return &request.PulledBody{Batch: batch}, err
 }
@@ -78,31 +78,29 @@ func (c *Cluster) observe(ctx context.Context) {
 // its removal was committed, and receives no further entries. Only gossip can then show that the cluster has grown
 // large enough to have observers.
 func (o *observer) needed() bool {
-	if !o.c.raft.Configured(o.c.id) {
-		return !o.c.machine.Stopped()
+	if !o.c.local.Raft.Configured(o.c.local.ID) {
+		return !o.c.local.Machine.Stopped()
 	}
 
-	if _, led := o.c.raft.Leader(); led {
+	if _, led := o.c.local.Raft.Leader(); led {
 		return false
 	}
 
-	live := slices.DeleteFunc(o.c.gossip.Members(), func(m gossip.Member) bool { return !m.Status.Live() })
+	live := slices.DeleteFunc(o.c.local.Gossip.Members(), func(m gossip.Member) bool { return !m.Status.Live() })
 
-	return max(len(o.c.serverIDs()), len(live)) > voters.Standbys
+	return max(len(o.c.local.ServerIDs()), len(live)) > voters.Standbys
 }
 
 // pull makes one exchange with the source.
 func (o *observer) pull(ctx context.Context) error {
-	c := o.c
-
 	leads, err := o.chooseSource(ctx)
 	if err != nil {
 		return err
 	}
 
-	grant := c.lastGrant.Load()
+	grant := o.c.local.LastGrant.Load()
 
-	advanced, err := c.raft.Pull(ctx, func(ctx context.Context, req *consensus.RelayRequest) (*consensus.RelayBatch, error) {
+	advanced, err := o.c.local.Raft.Pull(ctx, func(ctx context.Context, req *consensus.RelayRequest) (*consensus.RelayBatch, error) {
 		b, err := o.ask(ctx, o.source, req)
 		if err == nil && b.Batch == nil {
 			err = fmt.Errorf("the answer has no batch: %w", segue.ErrInternal)
@@ -116,7 +114,7 @@ func (o *observer) pull(ctx context.Context) error {
 
 	// Fail, and so change the source, if it sent nothing although the last lease grant shows that the leader has
 	// more entries. A server with a full or stalled disk still hears the leader, but receives no entries.
-	if !advanced && grant != nil && c.raft.Progress().Applied < grant.Applied {
+	if !advanced && grant != nil && o.c.local.Raft.Progress().Applied < grant.Applied {
 		return errors.New("the relaying node is behind the leader")
 	}
 
@@ -130,20 +128,20 @@ func (o *observer) pull(ctx context.Context) error {
 
 // chooseSource sets the source if there is none, and reports whether it is the leader.
 func (o *observer) chooseSource(ctx context.Context) (leads bool, err error) {
-	leader, _ := o.c.raft.Leader()
+	leader, _ := o.c.local.Raft.Leader()
 	if !o.source.IsZero() {
 		return o.source == leader, nil
 	}
 
 	servers := slices.Clone(o.servers)
 	if servers == nil {
-		servers = o.c.serverIDs()
+		servers = o.c.local.ServerIDs()
 	}
 
 	fallBack := o.failures%leaderEvery == leaderEvery-1
 
 	if len(servers) == 0 || fallBack {
-		leader, err = o.c.findLeader(ctx)
+		leader, err = o.c.local.FindLeader(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -157,7 +155,7 @@ func (o *observer) chooseSource(ctx context.Context) (leads bool, err error) {
 		servers = slices.Clone(o.servers)
 	}
 
-	servers = slices.DeleteFunc(servers, func(id segue.NodeID) bool { return id == leader || id == o.c.id })
+	servers = slices.DeleteFunc(servers, func(id segue.NodeID) bool { return id == leader || id == o.c.local.ID })
 
 	o.source = leader
 	if len(servers) > 0 && !fallBack {
@@ -175,8 +173,8 @@ func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.Re
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 
-	b, err := request.OpPull.Ask(ctx, o.c, node, &request.PullBody{Request: req})
-	if o.c.branch.excludes(o.c.intros.start(node)) { // checked after the request, whose handshake reveals a divergence
+	b, err := request.OpPull.Ask(ctx, o.c.local, node, &request.PullBody{Request: req})
+	if o.c.local.Branch.Excludes(o.c.local.Introductions.Start(node)) { // checked after the request, whose handshake reveals a divergence
 		return request.PulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
 	}
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/fitness"
@@ -31,7 +32,7 @@ const fitnessEvery = 200 * time.Millisecond
 // still has a Raft majority, the silent voters cannot all be dead: their requests fail to reach it. It must
 // therefore not treat silence as death.
 func (w *work) partlyPartitioned(t *ownership.Table) bool {
-	servers, _, err := w.c.raft.Servers()
+	servers, _, err := w.c.local.Raft.Servers()
 	voters, heard := 0, 0
 
 	for _, s := range servers {
@@ -42,7 +43,7 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		voters++
 
 		m, member := t.Members[s.ID]
-		if s.ID == w.c.id || !member || w.c.leases.InContact(&m, w.c.leases.now()) || w.c.explainsSilence(&m) {
+		if s.ID == w.c.local.ID || !member || w.c.live.Leases.InContact(&m, w.c.live.Leases.Now()) || w.c.explainsSilence(&m) {
 			heard++
 		}
 	}
@@ -51,14 +52,14 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		return false
 	}
 
-	w.c.leases.ResetSilence(w.c.leases.now())
+	w.c.live.Leases.ResetSilence(w.c.live.Leases.Now())
 
 	return true
 }
 
 // explainsSilence reports whether a member has a reason not to renew its lease: it is restarting, or is sick and lets it lapse.
 func (c *Cluster) explainsSilence(m *ownership.Member) bool {
-	return c.rejoins(m) || c.rejoinsSlowly(m) || c.profiles.of(m).Profile.Sick != ""
+	return c.rejoins(m) || c.rejoinsSlowly(m) || c.live.Profiles.Of(m).Profile.Sick != ""
 }
 
 // hearsMostMachines breaks a tie of the voters. Otherwise a leader of two would hand over to the other if that were the sick one.
@@ -72,63 +73,62 @@ func (w *work) hearsMostMachines(t *ownership.Table) bool {
 
 		members = append(members, id)
 
-		if w.c.leases.Leased(&m, w.c.leases.now()) {
+		if w.c.live.Leases.Leased(&m, w.c.live.Leases.Now()) {
 			heard = append(heard, id)
 		}
 	}
 
-	t = w.c.Located(t)
+	t = w.c.local.Located(t)
 
-	return 1+len(fitness.Machines(t, w.c.id, heard)) > (1+len(fitness.Machines(t, w.c.id, members)))/2
+	return 1+len(fitness.Machines(t, w.c.local.ID, heard)) > (1+len(fitness.Machines(t, w.c.local.ID, members)))/2
 }
 
 // rejoinsSlowly reports whether gossip shows that a member has restarted, while slow disks make each request to join outlast a lease.
 func (c *Cluster) rejoinsSlowly(m *ownership.Member) bool {
-	return c.DiskAllowance() >= c.cfg.Lease && slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool {
+	return c.local.DiskAllowance() >= c.cfg.Lease && slices.ContainsFunc(c.local.Gossip.Members(), func(g gossip.Member) bool {
 		return g.Node == m.Node && g.Start != m.Start && g.Status.Live()
 	})
 }
 
 // resignIfUnfit transfers leadership if this leader is partially partitioned, or if it is sick and another voter is known not to be.
 func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
-	c := w.c
-	if (!partitioned && !c.profiles.sick.Load()) || time.Since(w.handed) <= handOverEvery {
+	if (!partitioned && !w.c.live.Profiles.Sick.Load()) || time.Since(w.handed) <= handOverEvery {
 		return
 	}
 
-	heirs := c.heirs(partitioned)
+	heirs := w.c.heirs(partitioned)
 	if !partitioned {
-		heirs = c.lasting(heirs)
+		heirs = w.c.lasting(heirs)
 	}
 
 	switch {
 	case partitioned:
-		c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
+		w.c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
 	case len(heirs) > 0:
-		c.cfg.Logger.WarnContext(ctx, "this node is sick; transferring leadership")
+		w.c.cfg.Logger.WarnContext(ctx, "this node is sick; transferring leadership")
 	default:
 		return
 	}
 
 	w.handed = time.Now()
-	c.handOver(ctx, heirs)
+	w.c.handOver(ctx, heirs)
 }
 
 // heirs returns the other voters that are known to be healthy, or all others if this leader is partially partitioned. Those that share
 // the least with it come first.
 func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
-	voters := voterIDs(c.raft)
+	voters := c.local.VoterIDs()
 
-	c.machine.View(func(t *ownership.Table) {
-		t = c.Located(t)
-		slices.SortStableFunc(voters, func(a, b segue.NodeID) int { return int(t.Overlap(c.id, a) - t.Overlap(c.id, b)) })
+	c.local.Machine.View(func(t *ownership.Table) {
+		t = c.local.Located(t)
+		slices.SortStableFunc(voters, func(a, b segue.NodeID) int { return int(t.Overlap(c.local.ID, a) - t.Overlap(c.local.ID, b)) })
 	})
 
 	return slices.DeleteFunc(voters, func(id segue.NodeID) bool {
-		m := c.record(id)
-		reported := c.profiles.of(&m)
+		m := c.local.Member(id)
+		reported := c.live.Profiles.Of(&m)
 
-		return id == c.id || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
+		return id == c.local.ID || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
 	})
 }
 
@@ -138,7 +138,7 @@ func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
 	var staying, draining []segue.NodeID
 
 	for _, id := range heirs {
-		if m := c.record(id); c.profiles.of(&m).Withdrawn {
+		if m := c.local.Member(id); c.live.Profiles.Of(&m).Withdrawn {
 			continue
 		}
 
@@ -148,7 +148,7 @@ func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
 			continue
 		}
 
-		c.machine.View(func(t *ownership.Table) {
+		c.local.Machine.View(func(t *ownership.Table) {
 			if membership.Needed(t, id) {
 				draining = append(draining, id)
 			}
@@ -160,13 +160,13 @@ func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
 
 // isStopping reports whether gossip shows that a node was told to stop.
 func (c *Cluster) isStopping(id segue.NodeID) bool {
-	return slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool { return g.Node == id && g.Status == gossip.StatusLeaving })
+	return slices.ContainsFunc(c.local.Gossip.Members(), func(g gossip.Member) bool { return g.Node == id && g.Status == gossip.StatusLeaving })
 }
 
 // sickAmongHealthy reports whether this node is sick, while the healthy voters are a majority and can elect without it.
 // It reads the profile anew, because a renewal that waits for a quorum delays the next report.
 func (c *Cluster) sickAmongHealthy() bool {
-	return c.cfg.Profile != nil && c.Inc() != 0 && 2*len(c.heirs(false)) > len(voterIDs(c.raft)) && c.readProfile().Sick != ""
+	return c.cfg.Profile != nil && c.local.Inc() != 0 && 2*len(c.heirs(false)) > len(c.local.VoterIDs()) && c.live.ReadProfile().Sick != ""
 }
 
 // A sickness measures how long a leader has been sick without interruption.
@@ -191,7 +191,7 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 	var spell sickness
 
 	sick := func() bool { return spell.overdue(c.sickAmongHealthy(), time.Now()) }
-	unfit := func() bool { return sick() || c.raft.Stranded(term) }
+	unfit := func() bool { return sick() || c.local.Raft.Stranded(term) }
 
 	for clock.Pause(ctx, fitnessEvery) {
 		if !unfit() {
@@ -200,7 +200,7 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 
 		if c.canBeReplaced(ctx, sick()) && unfit() {
 			c.cfg.Logger.WarnContext(ctx, "this node cannot lead or transfer leadership; stepping down", "sick", sick())
-			c.raft.Resign(term)
+			c.local.Raft.Resign(term)
 
 			return
 		}
@@ -210,8 +210,8 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 
 	// Over lossy links, Raft often ends the leadership first. This node would win the next election too: its late messages make
 	// the other voters refuse each other's pre-votes, but not its own.
-	if !c.raft.IsLeader() && c.sickAmongHealthy() {
-		c.raft.Resign(term)
+	if !c.local.Raft.IsLeader() && c.sickAmongHealthy() {
+		c.local.Raft.Resign(term)
 	}
 }
 
@@ -221,20 +221,20 @@ func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, local.DutyTimeout)
 	defer cancel()
 
-	others := slices.DeleteFunc(voterIDs(c.raft), func(id segue.NodeID) bool { return id == c.id })
+	others := slices.DeleteFunc(c.local.VoterIDs(), func(id segue.NodeID) bool { return id == c.local.ID })
 	answers := make(chan bool, len(others))
 
 	for _, id := range others {
 		asking.Go(func() {
-			a, err := request.OpConnects.Ask(ctx, c, id, &struct{}{})
+			a, err := request.OpConnects.Ask(ctx, c.local, id, &struct{}{})
 			answers <- err == nil && a.Quorum
 		})
 	}
 
-	if !sick && c.connects(ctx, c.id) {
+	if !sick && c.connects(ctx, c.local.ID) {
 		return false
 	}
 
@@ -252,23 +252,23 @@ func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *str
 	return &request.ConnectsBody{Quorum: c.connects(ctx, leader)}, nil
 }
 
-// connects reports whether this node reaches a quorum of voters without another one. It does not use [branch.dialRaft], which
+// connects reports whether this node reaches a quorum of voters without another one. It does not use [local.Branch.dialRaft], which
 // refuses a peer with a longer log: that peer can win an election with this node's vote.
 func (c *Cluster) connects(ctx context.Context, without segue.NodeID) bool {
-	return c.raft.Connects(ctx, without, func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
-		return c.Dial(ctx, id, transport.Raft)
+	return c.local.Raft.Connects(ctx, without, func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
+		return c.local.Dial(ctx, id, transport.Raft)
 	})
 }
 
 // handOver transfers leadership to the first of some voters that takes it.
 func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) {
-	ctx, cancel := c.withCommits(ctx, dutyTimeout, 1)
+	ctx, cancel := c.local.WithCommits(ctx, local.DutyTimeout, 1)
 	defer cancel()
 
 	var err error
 
 	for _, id := range heirs {
-		err = c.raft.TransferTo(ctx, id)
+		err = c.local.Raft.TransferTo(ctx, id)
 		if err == nil {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -32,7 +33,7 @@ type ServerView struct {
 // Servers asks every node in the Raft configuration for its progress, waiting up to a second.
 // It works without a leader.
 func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
-	servers, _, err := c.raft.Servers()
+	servers, _, err := c.local.Raft.Servers()
 	if err != nil {
 		return nil, fmt.Errorf("servers: %w", err)
 	}
@@ -48,7 +49,7 @@ func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
 		views[i] = ServerView{ID: s.ID, Voter: s.Voter}
 
 		wg.Go(func() {
-			if status, err := c.statusOf(ctx, s.ID); err == nil && status.Node == s.ID {
+			if status, err := c.local.StatusOf(ctx, s.ID); err == nil && status.Node == s.ID {
 				v := &views[i]
 				v.Answers = true
 				v.Applied = status.Applied
@@ -65,7 +66,7 @@ func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
 
 // Wanted returns the target number of voters.
 func (c *Cluster) Wanted() (n int) {
-	c.machine.View(func(t *ownership.Table) { n = voters.Wanted(t, c.cfg.GrowVoters) })
+	c.local.Machine.View(func(t *ownership.Table) { n = voters.Wanted(t, c.cfg.GrowVoters) })
 
 	return n
 }
@@ -73,18 +74,18 @@ func (c *Cluster) Wanted() (n int) {
 // TransferLeader transfers leadership to a voter, or to any other voter if to is zero. It
 // returns when this node sees the new leader. A nonvoter is refused with [segue.ErrRefused].
 func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
-	before, led := c.raft.Leader()
+	before, led := c.local.Raft.Leader()
 	if !led {
 		return segue.ErrNoLeader
 	}
 
-	if err := request.OpTransfer.Tell(ctx, c, before, &request.NodeBody{Node: to}); err != nil {
+	if err := request.OpTransfer.Tell(ctx, c.local, before, &request.NodeBody{Node: to}); err != nil {
 		return fmt.Errorf("transfer leadership: %w", err)
 	}
 
 	for {
-		changed := c.raft.LeaderChanged()
-		if now, led := c.raft.Leader(); led && (now == to || (to.IsZero() && now != before)) {
+		changed := c.local.Raft.LeaderChanged()
+		if now, led := c.local.Raft.Leader(); led && (now == to || (to.IsZero() && now != before)) {
 			return nil
 		}
 
@@ -99,7 +100,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 // transfer handles [Cluster.TransferLeader] on the leader.
 func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.NodeBody) error {
 	if !to.Node.IsZero() {
-		return c.raft.TransferTo(ctx, to.Node)
+		return c.local.Raft.TransferTo(ctx, to.Node)
 	}
 
 	servers, err := c.Servers(ctx)
@@ -107,7 +108,7 @@ func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.Node
 		return err
 	}
 
-	successors := slices.DeleteFunc(servers, func(s ServerView) bool { return !s.Voter || !s.Answers || s.ID == c.id })
+	successors := slices.DeleteFunc(servers, func(s ServerView) bool { return !s.Voter || !s.Answers || s.ID == c.local.ID })
 	if len(successors) == 0 {
 		return fmt.Errorf("no other voter is reachable: %w", segue.ErrRefused)
 	}
@@ -116,8 +117,8 @@ func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.Node
 
 	// Retry while the successor lacks the latest entries.
 	for {
-		err := c.raft.TransferTo(ctx, best.ID)
-		if !errors.Is(err, segue.ErrRetry) || !c.raft.IsLeader() || !clock.Pause(ctx, retryPause) {
+		err := c.local.Raft.TransferTo(ctx, best.ID)
+		if !errors.Is(err, segue.ErrRetry) || !c.local.Raft.IsLeader() || !clock.Pause(ctx, local.RetryPause) {
 			return err
 		}
 	}
@@ -131,18 +132,18 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 		gone := false
 
 		err := error(segue.ErrNoLeader)
-		if leader, led := c.raft.Leader(); led {
-			gone, err = request.OpRemove.Ask(ctx, c, leader, &request.NodeBody{Node: node})
+		if leader, led := c.local.Raft.Leader(); led {
+			gone, err = request.OpRemove.Ask(ctx, c.local, leader, &request.NodeBody{Node: node})
 		}
 
 		switch {
 		case err != nil && !errors.Is(err, segue.ErrNoLeader) && !errors.Is(err, segue.ErrRetry):
 			return fmt.Errorf("remove node %s: %w", node, err)
-		case err == nil && gone && !c.inRaft(node):
+		case err == nil && gone && !c.local.InRaft(node):
 			return nil
 		}
 
-		if !clock.Pause(ctx, retryPause) {
+		if !clock.Pause(ctx, local.RetryPause) {
 			return fmt.Errorf("remove node %s: %w: %w", node, segue.ErrOutcomeUnknown, errors.Join(err, context.Cause(ctx)))
 		}
 	}
@@ -151,7 +152,7 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 // remove handles [Cluster.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
 // out of Raft's configuration yet.
 func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*bool, error) {
-	if !c.leadsWithLog() {
+	if !c.live.LeadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
@@ -160,13 +161,13 @@ func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *request.NodeBody)
 		known bool
 	)
 
-	c.machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
+	c.local.Machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
 
 	if known && !m.Fenced {
 		return nil, fmt.Errorf("%s is an active member: stop it, and it leaves automatically: %w", m.Name, segue.ErrRefused)
 	}
 
-	gone := !c.inRaft(b.Node)
+	gone := !c.local.InRaft(b.Node)
 
 	c.leaveMu.Lock()
 	defer c.leaveMu.Unlock()

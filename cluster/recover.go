@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -45,7 +46,7 @@ func OpenRecovery(dir string, logger *slog.Logger) (*Recovery, error) {
 		return nil, fmt.Errorf("data directory %s contains no node data: %w", dir, segue.ErrRefused)
 	}
 
-	store, err := openStore(&Config{DataDir: dir, Logger: logger})
+	store, err := local.OpenStore(&local.Config{DataDir: dir, Logger: logger})
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func (r *Recovery) Name(id segue.NodeID) string {
 
 // nodes returns the members and the voters that never became members.
 func (r *Recovery) nodes() []segue.NodeID {
-	ids := sorted(r.Table.Members)
+	ids := local.SortedIDs(r.Table.Members)
 
 	for _, id := range r.Voters {
 		if !slices.Contains(ids, id) {
@@ -213,7 +214,7 @@ func (r *Recovery) next(lost []segue.NodeID) (others []segue.NodeID, image fsm.I
 	t := r.Table.Clone()
 	t.Refound(r.raft.Next(), ownership.Base(r.Last), lost)
 
-	for _, id := range sorted(t.Members) {
+	for _, id := range local.SortedIDs(t.Members) {
 		if id != r.Node && !t.Members[id].Fenced {
 			others = append(others, id)
 		}

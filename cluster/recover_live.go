@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -38,8 +39,8 @@ type RecoveryVoter struct {
 type survey struct {
 	*Recovery
 
-	survivors map[segue.NodeID]survivor
-	base      survivor
+	survivors map[segue.NodeID]local.Survivor
+	base      local.Survivor
 }
 
 // Recover begins the next generation after the permanent loss of a majority of voters,
@@ -72,7 +73,7 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 		return RecoveryPlan{}, err
 	}
 
-	if err := request.OpRecover.Tell(ctx, c, s.base.Node, order); err != nil {
+	if err := request.OpRecover.Tell(ctx, c.local, s.base.Node, order); err != nil {
 		if answer := new(request.RemoteError); !errors.As(err, &answer) {
 			err = fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err)
 		}
@@ -80,7 +81,7 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 		return RecoveryPlan{}, fmt.Errorf("recover on %s: %w", plan.Base, err)
 	}
 
-	if err := c.machine.Until(ctx, func(t *ownership.Table) bool { return t.Generation > order.Generation }); err != nil {
+	if err := c.local.Machine.Until(ctx, func(t *ownership.Table) bool { return t.Generation > order.Generation }); err != nil {
 		return RecoveryPlan{}, fmt.Errorf("%s has recovered the cluster, but this node does not follow it yet: %w: %w",
 			plan.Base, segue.ErrOutcomeUnknown, err)
 	}
@@ -94,16 +95,16 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 
 // survey replays this node's log and asks every node in it for its position.
 func (c *Cluster) survey(ctx context.Context) (*survey, error) {
-	if !c.raft.HasState() {
+	if !c.local.Raft.HasState() {
 		return nil, fmt.Errorf("%s has never joined the cluster; send the request to a surviving member: %w", c.cfg.Name, segue.ErrRefused)
 	}
 
-	r, err := readRecovery(c.id, c.raft.Recover)
+	r, err := readRecovery(c.local.ID, c.local.Raft.Recover)
 	if err != nil {
 		return nil, fmt.Errorf("read the log of %s: %w", c.cfg.Name, err)
 	}
 
-	s := &survey{Recovery: r, survivors: map[segue.NodeID]survivor{}}
+	s := &survey{Recovery: r, survivors: map[segue.NodeID]local.Survivor{}}
 
 	var (
 		asking sync.WaitGroup
@@ -124,34 +125,34 @@ func (c *Cluster) survey(ctx context.Context) (*survey, error) {
 	asking.Wait()
 
 	for id, v := range s.survivors {
-		if m, member := r.Table.Members[id]; member && (!m.Fenced || m.Durable) && v.compare(&s.base) > 0 {
+		if m, member := r.Table.Members[id]; member && (!m.Fenced || m.Durable) && v.Compare(&s.base) > 0 {
 			s.base = v
 		}
 	}
 
-	if s.base.end == (consensus.Position{}) {
+	if s.base.End == (consensus.Position{}) {
 		return nil, fmt.Errorf("no responding member can lead a recovery: %w", segue.ErrRefused)
 	}
 
 	return s, nil
 }
 
-func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (survivor, bool) {
-	status, err := c.statusOf(ctx, id)
+func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (local.Survivor, bool) {
+	status, err := c.local.StatusOf(ctx, id)
 	if err != nil || status.Node != id {
-		return survivor{}, false
+		return local.Survivor{}, false
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 
-	end, _ := request.OpLogEnd.Ask(ctx, c, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
+	end, _ := request.OpLogEnd.Ask(ctx, c.local, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
 
-	return survivor{Status: status, end: consensus.Position(end)}, true
+	return local.Survivor{Status: status, End: consensus.Position(end)}, true
 }
 
 func (s *survey) plan(lost []segue.NodeID) RecoveryPlan {
-	p := RecoveryPlan{Cluster: s.Table.Cluster, Generation: s.Table.Generation, Base: s.base.Name, Last: s.base.end, Leader: s.leader()}
+	p := RecoveryPlan{Cluster: s.Table.Cluster, Generation: s.Table.Generation, Base: s.base.Name, Last: s.base.End, Leader: s.leader()}
 
 	for _, id := range s.Voters {
 		_, answers := s.survivors[id]
@@ -188,7 +189,7 @@ func (s *survey) check(b *request.RecoverBody) error {
 		case !v.Leader.IsZero():
 			return fmt.Errorf("%s is still in contact with the leader, %s; check the network: %w",
 				v.Name, s.Name(v.Leader), segue.ErrRefused)
-		case v.Applied > s.base.end.Index && !b.Force:
+		case v.Applied > s.base.End.Index && !b.Force:
 			return fmt.Errorf("%s has the most recent log but cannot lead a recovery while running; recover its data directory, "+
 				"or use force, which makes it exit and lose its unmirrored state: %w", v.Name, segue.ErrRefused)
 		}
@@ -203,7 +204,7 @@ func (c *Cluster) serveRecovery(ctx context.Context, from segue.NodeID, b *reque
 		return nil, err
 	}
 
-	return c.serveLogEnd(ctx, from, &struct{}{})
+	return c.local.ServeLogEnd(ctx, from, &struct{}{})
 }
 
 // refound makes this node the only voter of the next generation. It repeats all checks,
@@ -218,12 +219,12 @@ func (c *Cluster) refound(ctx context.Context, b *request.RecoverBody) error {
 		return err
 	}
 
-	if s.base.Node != c.id {
+	if s.base.Node != c.local.ID {
 		return fmt.Errorf("%s has a more recent log; send the request to that node: %w", s.base.Name, segue.ErrRefused)
 	}
 
 	others, image := s.next(b.Lost)
 	c.cfg.Logger.WarnContext(ctx, "recovering from the loss of a quorum", "generation", image.Table.Generation, "lost", b.Lost)
 
-	return c.raft.Refound(ctx, s.raft, others, image)
+	return c.local.Raft.Refound(ctx, s.raft, others, image)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -43,7 +44,7 @@ func (r *joinRequest) withdraw() bool {
 // leader gives none to a draining node. The wait uses at most half of the time until ctx's deadline, and fails if
 // the table lists this node but it has not rejoined by then.
 func (c *Cluster) regain(ctx context.Context) error {
-	timeout := regainTimeout + fenceCommits*c.DiskAllowance()
+	timeout := regainTimeout + local.FenceCommits*c.local.DiskAllowance()
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
@@ -52,19 +53,19 @@ func (c *Cluster) regain(ctx context.Context) error {
 	defer cancel()
 
 	for led := time.Now(); c.restarting(); {
-		if _, err := c.findLeader(ctx); err == nil {
+		if _, err := c.local.FindLeader(ctx); err == nil {
 			led = time.Now()
 		}
 
-		if time.Since(led) > c.electionLimit() || !clock.Pause(ctx, regainEvery) {
+		if time.Since(led) > c.local.ElectionLimit() || !clock.Pause(ctx, regainEvery) {
 			break
 		}
 	}
 
 	member := false
-	c.viewLatest(func(t *ownership.Table) { _, member = t.Members[c.id] })
+	c.viewLatest(func(t *ownership.Table) { _, member = t.Members[c.local.ID] })
 
-	if member && !c.Joined() {
+	if member && !c.local.Joined() {
 		return errNotRejoined
 	}
 
@@ -76,19 +77,19 @@ func (c *Cluster) regain(ctx context.Context) error {
 // node runs, because its own copy may prove the better one. If a new node has not asked to join yet,
 // restarting prevents that request for good and returns false.
 func (c *Cluster) restarting() (restarting bool) {
-	inc := c.Inc()
+	inc := c.local.Inc()
 	if inc == 0 {
-		return c.raft.HasState() || !c.joiner.request.withdraw()
+		return c.local.Raft.HasState() || !c.joiner.request.withdraw()
 	}
 
 	running := map[segue.NodeID]bool{}
-	for _, g := range c.gossip.Members() {
+	for _, g := range c.local.Gossip.Members() {
 		running[g.Node] = running[g.Node] || g.Status.Live()
 	}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for id, s := range t.All() {
-			restarting = restarting || (s.Owner == c.id && s.OwnerInc != inc) || (t.FormerMirrorOf(id) == c.id && running[s.Owner])
+			restarting = restarting || (s.Owner == c.local.ID && s.OwnerInc != inc) || (t.FormerMirrorOf(id) == c.local.ID && running[s.Owner])
 		}
 	})
 
@@ -97,9 +98,9 @@ func (c *Cluster) restarting() (restarting bool) {
 
 // viewLatest calls f with the table, or with that of the data directory until the log is replayed.
 func (c *Cluster) viewLatest(f func(t *ownership.Table)) {
-	c.machine.View(func(t *ownership.Table) {
-		if t.Index < c.remembered.Index {
-			t = c.remembered
+	c.local.Machine.View(func(t *ownership.Table) {
+		if t.Index < c.local.Remembered.Index {
+			t = c.local.Remembered
 		}
 
 		f(t)
@@ -111,8 +112,8 @@ func (c *Cluster) viewLatest(f func(t *ownership.Table)) {
 func (c *Cluster) Indispensable() (is bool) {
 	c.viewLatest(func(t *ownership.Table) {
 		for id, s := range t.All() {
-			dispensable := c.Joined() && (s.Mirror.Session != 0 || c.machine.Usage(id).Unused)
-			is = is || (s.Owner == c.id && !dispensable)
+			dispensable := c.local.Joined() && (s.Mirror.Session != 0 || c.local.Machine.Usage(id).Unused)
+			is = is || (s.Owner == c.local.ID && !dispensable)
 		}
 	})
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/liveness"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -17,12 +19,12 @@ import (
 
 // prepareJoin removes the obstacles to a Join that earlier incarnations left. It runs on the leader.
 func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
-	if c.record(req.Node).Start == req.Start {
+	if c.local.Member(req.Node).Start == req.Start {
 		return nil // a repeated request
 	}
 
-	c.machine.View(func(t *ownership.Table) {
-		c.absences.update(t, req.Node, func(a *absence) { a.rejoining, a.displaced = time.Now(), true })
+	c.local.Machine.View(func(t *ownership.Table) {
+		c.live.Absences.Update(t, req.Node, func(a *liveness.Absence) { a.Rejoining, a.Displaced = time.Now(), true })
 	})
 
 	c.leaveMu.Lock()
@@ -46,7 +48,7 @@ func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
 
 // rejoins reports whether a member's node has restarted and has asked to join within the last lease period.
 func (c *Cluster) rejoins(m *ownership.Member) bool {
-	return time.Since(c.absences.of(m).rejoining) < c.cfg.Lease
+	return time.Since(c.live.Absences.Of(m).Rejoining) < c.cfg.Lease
 }
 
 // freeName fences the member that holds the name that req asks for, and reserves its shards, if that incarnation
@@ -54,20 +56,20 @@ func (c *Cluster) rejoins(m *ownership.Member) bool {
 // with each other's names would each wait for the other's name to become free.
 func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 	holder := c.nameHolder(req)
-	if !holder.Durable || (c.leases.Leased(&holder, c.cfg.Clock()) && !c.absences.of(&holder).checkpointed) {
+	if !holder.Durable || (c.live.Leases.Leased(&holder, c.cfg.Clock()) && !c.live.Absences.Of(&holder).Checkpointed) {
 		return nil
 	}
 
 	var displaced, early bool
 
-	c.machine.View(func(t *ownership.Table) {
-		ev := c.evidence(t)
+	c.local.Machine.View(func(t *ownership.Table) {
+		ev := c.live.Evidence(t)
 		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, ev, holder.Node)
 		early = succession.OwnerInDoubt(t, ev, holder.Node, ev.Members[holder.Node].Checkpointed)
 	})
 
 	// The previous holder of a reused address may still be running, with a lease from a former leader.
-	displaced = displaced && (c.absences.of(&holder).checkpointed || !c.leases.MayServe(&holder, c.cfg.Clock()))
+	displaced = displaced && (c.live.Absences.Of(&holder).Checkpointed || !c.live.Leases.MayServe(&holder, c.cfg.Clock()))
 
 	if !displaced && !c.rejoins(&holder) {
 		return nil
@@ -77,8 +79,8 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 		return fmt.Errorf("checking whether the owners that %s mirrored are running: %w", holder.Name, segue.ErrRetry)
 	}
 
-	if !holder.Draining && !c.absences.of(&holder).checkpointed { // it has crashed
-		if err := notes.Reserving.Of(holder.Inc).Set(ctx, c, true); err != nil {
+	if !holder.Draining && !c.live.Absences.Of(&holder).Checkpointed { // it has crashed
+		if err := notes.Reserving.Of(holder.Inc).Set(ctx, c.local, true); err != nil {
 			return err
 		}
 	}
@@ -88,7 +90,7 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 			return nil
 		}
 
-		c.absences.update(t, holder.Node, func(a *absence) { a.displaced = true })
+		c.live.Absences.Update(t, holder.Node, func(a *liveness.Absence) { a.Displaced = true })
 
 		return c.await(t, &holder, "another node took its name")
 	})
@@ -97,21 +99,21 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 // prepareRestart refuses the Join of a restarted member that still owns durable shards but now has another type of
 // store, or none. It runs on the leader.
 func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error {
-	if !c.leases.Leading() { // a new leader's table may not show the previous incarnation yet
+	if !c.live.Leases.Leading() { // a new leader's table may not show the previous incarnation yet
 		return segue.ErrNoLeader
 	}
 
-	if former := c.record(req.Node); former.Storage == ownership.StorageNone {
+	if former := c.local.Member(req.Node); former.Storage == ownership.StorageNone {
 		return nil
 	}
 
-	if err := c.confirmTable(ctx); err != nil { // wait until the table shows the previous incarnation's last proposals
+	if err := c.live.ConfirmTable(ctx); err != nil { // wait until the table shows the previous incarnation's last proposals
 		return err
 	}
 
 	var refusal error
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		if former := t.Members[req.Node]; former.Storage != ownership.StorageOf(req.Start) && t.Owns(req.Node) {
 			refusal = fmt.Errorf("%s still owns durable shards, but was started without their store; "+
 				"restart it with its former durability settings: %w", req.Name, segue.ErrUnsupported)
@@ -126,13 +128,13 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 // the log shows that the owner stopped serving first; see [succession.MirroredOwners]. An owner that is itself
 // rejoining has ended, and is suspended at once. This check runs on the leader.
 func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait error) {
-	former := c.record(req.Node)
-	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
+	former := c.local.Member(req.Node)
+	_, asked := c.live.Leases.Restarting(&former, req.Start, c.cfg.Clock())
 
 	err := c.enact(ctx, func(t *ownership.Table) (cmds []ownership.Command) {
-		for _, owner := range succession.MirroredOwners(t, req.Node, c.absences.of(&former).checkpointed) {
-			switch known := c.evidenceOf(&owner); {
-			case c.leases.RenewedSince(&owner, asked) && !known.Withdrawn:
+		for _, owner := range succession.MirroredOwners(t, req.Node, c.live.Absences.Of(&former).Checkpointed) {
+			switch known := c.live.EvidenceOf(&owner); {
+			case c.live.Leases.RenewedSince(&owner, asked) && !known.Withdrawn:
 			case c.rejoins(&owner):
 				cmds = append(cmds, succession.Suspension(&owner, succession.Aborts(t, owner.Node, &known))...)
 			default:
@@ -149,16 +151,16 @@ func (c *Cluster) awaitOwners(ctx context.Context, req *ownership.Join) (wait er
 // awaitLearners delays the Join of a restarted owner, which would abort its pairings, until each of their targets has
 // had the time to commit; see [succession.Learners]. It waits for at most one lease, and runs on the leader.
 func (c *Cluster) awaitLearners(req *ownership.Join) (wait error) {
-	former := c.record(req.Node)
+	former := c.local.Member(req.Node)
 
-	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
+	_, asked := c.live.Leases.Restarting(&former, req.Start, c.cfg.Clock())
 	if former.Fenced || former.Storage != ownership.StorageLocal || time.Duration(c.cfg.Clock()-asked) > c.cfg.Lease {
 		return nil
 	}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for _, target := range succession.Learners(t, req.Node) {
-			if !c.leases.RenewedSince(&target, asked+int64(lease.RenewEvery)) && !c.rejoins(&target) {
+			if !c.live.Leases.RenewedSince(&target, asked+int64(lease.RenewEvery)) && !c.rejoins(&target) {
 				wait = fmt.Errorf("checking whether %s has a newer copy of this node's shards: %w", target.Name, segue.ErrRetry)
 			}
 		}
@@ -170,26 +172,26 @@ func (c *Cluster) awaitLearners(req *ownership.Join) (wait error) {
 // twinWait is how long the leader delays a restarted node's Join to see whether its previous incarnation still
 // runs. It covers four renewals and their latency, because a machine may be busy, and a node that is mistaken for
 // dead loses its state.
-const twinWait = 4*lease.RenewEvery + 4*grantEvery
+const twinWait = 4*lease.RenewEvery + 4*liveness.GrantEvery
 
 // twin refuses a Join while an earlier incarnation of the same node still renews its lease, which means that the
 // data directory was copied. It runs on the leader.
 func (c *Cluster) twin(req ownership.Join) error {
 	var m ownership.Member
 
-	c.machine.View(func(t *ownership.Table) { m = t.Members[req.Node] })
+	c.local.Machine.View(func(t *ownership.Table) { m = t.Members[req.Node] })
 
 	if m.Node.IsZero() || m.Start == req.Start || m.Fenced {
 		return nil
 	}
 
-	heard, first := c.leases.Restarting(&m, req.Start, c.cfg.Clock())
+	heard, first := c.live.Leases.Restarting(&m, req.Start, c.cfg.Clock())
 
 	switch {
 	case first == 0:
 		return segue.ErrNoLeader
 	case heard > first+int64(lease.RenewEvery): // the margin excludes a renewal that was in flight when its sender crashed
-		return twinError(&m)
+		return local.TwinError(&m)
 	case heard > 0 && time.Duration(c.cfg.Clock()-first) < twinWait, c.mayServeElsewhere(&m, &req):
 		return fmt.Errorf("checking whether the previous incarnation of node %s has exited: %w", req.Node, segue.ErrRetry)
 	}
@@ -200,15 +202,15 @@ func (c *Cluster) twin(req ownership.Join) error {
 // mayServeElsewhere reports whether member m may still be serving at an address other than the one in the join request.
 // A member that is cut off sends no renewals, so only the expiry of its lease proves that it has stopped.
 func (c *Cluster) mayServeElsewhere(m *ownership.Member, req *ownership.Join) bool {
-	if !m.Hosting || m.Suspended || m.Addrs.Gossip == req.Addrs.Gossip || c.absences.of(m).checkpointed {
+	if !m.Hosting || m.Suspended || m.Addrs.Gossip == req.Addrs.Gossip || c.live.Absences.Of(m).Checkpointed {
 		return false
 	}
 
 	// A restart of all nodes does not wait: no earlier run is left, and the first leader knows of no lease.
-	survivors := slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool {
-		return g.Status.Live() && c.remembered.Members[g.Node].Start == g.Start
+	survivors := slices.ContainsFunc(c.local.Gossip.Members(), func(g gossip.Member) bool {
+		return g.Status.Live() && c.local.Remembered.Members[g.Node].Start == g.Start
 	})
-	recent := c.leases.inherited.Load() || c.leases.RenewedSince(m, 0)
+	recent := c.live.Leases.Inherited.Load() || c.live.Leases.RenewedSince(m, 0)
 
-	return (survivors || recent) && c.leases.MayServe(m, c.cfg.Clock())
+	return (survivors || recent) && c.live.Leases.MayServe(m, c.cfg.Clock())
 }

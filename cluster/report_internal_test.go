@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -23,7 +24,7 @@ func TestRolloutsAreReported(t *testing.T) {
 
 		return a
 	}})
-	leader := func() *work { return &work{c: &Cluster{cfg: Config{Logger: slog.New(plain)}}} }
+	leader := func() *work { return &work{c: &Cluster{cfg: &local.Config{Logger: slog.New(plain)}}} }
 
 	table := ownership.New()
 	w := leader()

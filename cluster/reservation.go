@@ -18,14 +18,14 @@ func (w *work) proposeMark(ctx context.Context, mark ownership.Drain) (ownership
 	note := notes.Reserving.Of(mark.Inc)
 
 	if mark.On {
-		if err := note.Set(ctx, w.c, true); err != nil {
+		if err := note.Set(ctx, w.c.local, true); err != nil {
 			return ownership.Result{}, err
 		}
 	}
 
 	r, err := w.c.proposeAsLeader(ctx, mark)
-	if err == nil && !mark.On && note.Current(w.c).Value {
-		err = note.Set(ctx, w.c, false)
+	if err == nil && !mark.On && note.Current(w.c.local).Value {
+		err = note.Set(ctx, w.c.local, false)
 	}
 
 	return r, err

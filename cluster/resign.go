@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/base/clock"
@@ -20,11 +21,11 @@ import (
 const resignTimeout = 12 * time.Second
 
 // Remaining counts the other members that are not known to be stopping or draining, and
-// those of them that host processes. Unreachable members count until they are fenced. Hosts that [Config].Heirs
+// those of them that host processes. Unreachable members count until they are fenced. Hosts that [local.Config].Heirs
 // excludes do not count.
 func (c *Cluster) Remaining() (members, hosts int) {
 	stopping := map[uint64]bool{}
-	for _, g := range c.gossip.Members() {
+	for _, g := range c.local.Gossip.Members() {
 		stopping[g.Start] = g.Meta.Flags.Has(gossip.FlagStopping)
 	}
 
@@ -32,7 +33,7 @@ func (c *Cluster) Remaining() (members, hosts int) {
 		record := rights.Read(t)
 
 		for id, m := range t.Members {
-			if id == c.id || m.Fenced || m.Draining || stopping[m.Start] {
+			if id == c.local.ID || m.Fenced || m.Draining || stopping[m.Start] {
 				continue
 			}
 
@@ -58,7 +59,7 @@ func (c *Cluster) Remaining() (members, hosts int) {
 //
 // A sole voter commits a promotion alone. A nonvoter that failed to resign may therefore have a vote and not know it.
 func (c *Cluster) StrandsMembers() bool {
-	servers, _, err := c.raft.Servers()
+	servers, _, err := c.local.Raft.Servers()
 	voters, others := 0, 0
 
 	for _, s := range servers {
@@ -66,16 +67,16 @@ func (c *Cluster) StrandsMembers() bool {
 			voters++
 		}
 
-		if s.Voter && s.ID != c.id && !c.record(s.ID).Fenced {
+		if s.Voter && s.ID != c.local.ID && !c.local.Member(s.ID).Fenced {
 			others++
 		}
 	}
 
 	members, _ := c.Remaining()
-	stop := c.stop.Load() // after the count, because a cut-off is recorded before its fence
+	stop := c.local.Stop.Load() // after the count, because a cut-off is recorded before its fence
 
-	needed := others <= voters/2 && c.votes(c.id) && !stop.VoteReleased()
-	mayBeNeeded := voters == 1 && c.inRaft(c.id) && stop.ResignFailed()
+	needed := others <= voters/2 && c.local.Votes(c.local.ID) && !stop.VoteReleased()
+	mayBeNeeded := voters == 1 && c.local.InRaft(c.local.ID) && stop.ResignFailed()
 
 	return err == nil && (needed || mayBeNeeded) && (members > 0 || stop.CutOff())
 }
@@ -85,17 +86,17 @@ func (c *Cluster) StrandsMembers() bool {
 // to reassign them. The node must have stopped serving. If no member remains, or it has
 // not rejoined, it keeps its vote for its next start.
 func (c *Cluster) Resign(ctx context.Context) error {
-	c.stop.Apply(stopstate.Resign)
+	c.local.Stop.Apply(stopstate.Resign)
 
-	ctx, cancel := c.withCommits(ctx, resignTimeout, 2*ownership.MaxVoters) // all voters may need a replacement
+	ctx, cancel := c.local.WithCommits(ctx, resignTimeout, 2*ownership.MaxVoters) // all voters may need a replacement
 	defer cancel()
 
 	for led := time.Now(); ; {
-		if members, _ := c.Remaining(); members == 0 || !c.Joined() {
+		if members, _ := c.Remaining(); members == 0 || !c.local.Joined() {
 			return nil
 		}
 
-		leader, err := c.findLeader(ctx)
+		leader, err := c.local.FindLeader(ctx)
 		if err == nil {
 			err = c.resignTo(ctx, leader)
 			led = time.Now() // the request may have waited for several commits
@@ -105,8 +106,8 @@ func (c *Cluster) Resign(ctx context.Context) error {
 			return nil
 		}
 
-		if time.Since(led) > c.electionLimit() || !clock.Pause(ctx, leaveEvery) {
-			c.stop.Apply(stopstate.ResignFailed)
+		if time.Since(led) > c.local.ElectionLimit() || !clock.Pause(ctx, leaveEvery) {
+			c.local.Stop.Apply(stopstate.ResignFailed)
 
 			return fmt.Errorf("resign: %w", err)
 		}
@@ -114,30 +115,30 @@ func (c *Cluster) Resign(ctx context.Context) error {
 }
 
 func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
-	ctx, cancel := c.withCommits(ctx, askTimeout, fenceCommits)
+	ctx, cancel := c.local.WithCommits(ctx, local.AskTimeout, local.FenceCommits)
 	defer cancel()
 
-	self := &request.NodeBody{Node: c.id, Inc: c.Inc(), Start: c.start}
+	self := &request.NodeBody{Node: c.local.ID, Inc: c.local.Inc(), Start: c.local.Start}
 
-	switch r, err := request.OpResign.Ask(ctx, c, leader, self); {
+	switch r, err := request.OpResign.Ask(ctx, c.local, leader, self); {
 	case err != nil:
 		return err
 	case !r.Gone:
 		return errors.New(r.Why)
 	default:
-		c.stop.Apply(stopstate.VoteReleased)
+		c.local.Stop.Apply(stopstate.VoteReleased)
 	}
 
 	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a
 	// loss. A suspended node gets no lease.
-	err := request.OpRenew.Tell(ctx, c, leader, c.renewal(ctx))
-	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !c.stop.Load().Withdrawn()) {
+	err := request.OpRenew.Tell(ctx, c.local, leader, c.live.Renewal(ctx))
+	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !c.local.Stop.Load().Withdrawn()) {
 		return err
 	}
 
-	if c.stop.Load().Returns() {
-		return c.reportCheckpoint(ctx, leader, self)
+	if c.local.Stop.Load().Returns() {
+		return c.live.ReportCheckpoint(ctx, leader, self)
 	}
 
-	return request.OpCertify.Tell(ctx, c, leader, self)
+	return request.OpCertify.Tell(ctx, c.local, leader, self)
 }

@@ -17,7 +17,7 @@ const sealInfo = "segue/v1/seal-aes256"
 // Seal encrypts a secret under a key derived from the cookie, so that it can be replicated. The
 // result opens only with the same label, and not after the cookie has been rotated.
 func (c *Cluster) Seal(secret []byte, label string) ([]byte, error) {
-	aead, err := sealer(c.identity.Keys()[0])
+	aead, err := sealer(c.local.Identity.Keys()[0])
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func (c *Cluster) Seal(secret []byte, label string) ([]byte, error) {
 
 // Unseal reverses [Cluster.Seal] on any node of the cluster.
 func (c *Cluster) Unseal(ciphertext []byte, label string) ([]byte, error) {
-	for _, k := range c.identity.Keys() {
+	for _, k := range c.local.Identity.Keys() {
 		aead, err := sealer(k)
 		if err != nil {
 			return nil, err

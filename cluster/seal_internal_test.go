@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 )
 
@@ -23,7 +24,7 @@ func sealingCluster(t *testing.T, cookies ...string) *Cluster {
 		t.Fatal(err)
 	}
 
-	return &Cluster{identity: ring}
+	return &Cluster{local: &local.Node{Identity: ring}}
 }
 
 func TestSeal(t *testing.T) {

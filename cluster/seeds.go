@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -71,7 +72,7 @@ func (j *joiner) pendingSeeds() []gossip.PendingSeed {
 // mayForm returns nil if this node has ruled out that its seeds lead to an existing cluster.
 func (j *joiner) mayForm() error {
 	if name := j.olderMember.Load(); name != nil { // even if it has stopped since: the state is in its cluster
-		return fmt.Errorf("not forming a cluster: %w", olderError(name.String()))
+		return fmt.Errorf("not forming a cluster: %w", local.OlderError(name.String()))
 	}
 
 	pending := j.pendingSeeds()
@@ -84,7 +85,7 @@ func (j *joiner) mayForm() error {
 	}
 
 	for _, m := range j.gossip.Members() {
-		if inCluster(m) {
+		if local.InCluster(m) {
 			return fmt.Errorf("%s already belongs to a cluster", m.Name)
 		}
 	}
@@ -98,11 +99,11 @@ func (j *joiner) mayForm() error {
 func (c *Cluster) SeeksQuorum() bool { return c.joiner.seeksQuorum() }
 
 func (j *joiner) seeksQuorum() bool {
-	if j.c.Joined() || j.gossip.LookupFails() || len(j.seedsToProbe()) > 0 {
+	if j.c.local.Joined() || j.gossip.LookupFails() || len(j.seedsToProbe()) > 0 {
 		return false
 	}
 
-	if !j.c.remembered.Formed() { // Raft state does not prove membership: a new node receives the log before it joins
+	if !j.c.local.Remembered.Formed() { // Raft state does not prove membership: a new node receives the log before it joins
 		return j.cfg.Expect > 0 && j.mayForm() == nil
 	}
 
@@ -120,7 +121,7 @@ func (j *joiner) awaitSeeds(pending []gossip.PendingSeed) error {
 
 	if foreign := those(func(s gossip.PendingSeed) bool { return s.Foreign }); len(foreign) > 0 {
 		return fmt.Errorf("not forming a cluster: %w: seed %s has a different cookie, and this node's derives key %s: %w",
-			gossip.ErrCookieMismatch, listSeeds(foreign), j.cfg.Keys.ID(), adviceError(j.cfg.Terms.ForeignSeed()))
+			gossip.ErrCookieMismatch, listSeeds(foreign), j.cfg.Keys.ID(), local.AdviceError(j.cfg.Terms.ForeignSeed()))
 	}
 
 	if cached := those(func(s gossip.PendingSeed) bool { return s.Cached }); len(cached) > 0 {
@@ -129,12 +130,12 @@ func (j *joiner) awaitSeeds(pending []gossip.PendingSeed) error {
 
 	if silent := those(func(s gossip.PendingSeed) bool { return s.Silent }); len(silent) > 0 {
 		return fmt.Errorf("not forming a cluster: no response from seed %s: %w",
-			listSeeds(silent), adviceError(j.cfg.Terms.SilentSeed(silent[0].Addr)))
+			listSeeds(silent), local.AdviceError(j.cfg.Terms.SilentSeed(silent[0].Addr)))
 	}
 
 	if refusing := those(func(s gossip.PendingSeed) bool { return s.Refused }); len(refusing) > 0 {
 		return fmt.Errorf("not forming a cluster: no node is listening at seed %s: %w",
-			listSeeds(refusing), adviceError(j.cfg.Terms.RefusingSeed()))
+			listSeeds(refusing), local.AdviceError(j.cfg.Terms.RefusingSeed()))
 	}
 
 	return fmt.Errorf("waiting for a response from seed %s", listSeeds(pending))
@@ -157,12 +158,12 @@ func listSeeds(seeds []gossip.PendingSeed) string {
 // oneCluster returns an error if the peers of a new node belong to different clusters.
 // Only an operator can tell which is the right one.
 func oneCluster(peers []gossip.Member) error {
-	first := slices.IndexFunc(peers, inCluster)
+	first := slices.IndexFunc(peers, local.InCluster)
 
 	for _, m := range peers {
-		if inCluster(m) && m.Meta.Cluster != peers[first].Meta.Cluster {
+		if local.InCluster(m) && m.Meta.Cluster != peers[first].Meta.Cluster {
 			return fmt.Errorf("the seeds lead to two clusters, those of %s and %s; %s: %w",
-				peers[first].Name, m.Name, foreignRemedy, segue.ErrWrongCluster)
+				peers[first].Name, m.Name, local.ForeignRemedy, segue.ErrWrongCluster)
 		}
 	}
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -13,22 +14,22 @@ import (
 func (c *Cluster) Absent() map[segue.NodeID]bool {
 	running := map[uint64]bool{} // by start token
 
-	for _, m := range c.gossip.Members() {
+	for _, m := range c.local.Gossip.Members() {
 		running[m.Start] = m.Status.Live()
 	}
 
-	running[c.start] = c.Leased()
-	leads := c.raft.IsLeader()
+	running[c.local.Start] = c.local.Leased()
+	leads := c.local.Raft.IsLeader()
 	absent := map[segue.NodeID]bool{}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			// On the leader, a recent lease renewal overrides gossip, which can mistake a live node for failed.
-			heard := leads && id != c.id && c.leases.RenewedSince(&m, c.cfg.Clock()-int64(lease.MaxListenGap))
+			heard := leads && id != c.local.ID && c.live.Leases.RenewedSince(&m, c.cfg.Clock()-int64(lease.MaxListenGap))
 
 			// The log can announce a new member before gossip does.
 			live, announced := running[m.Start]
-			arriving := !announced && running[c.start] && m.Inc > t.Members[c.id].Inc
+			arriving := !announced && running[c.local.Start] && m.Inc > t.Members[c.local.ID].Inc
 
 			if t.Serves(id, m.Inc) && !live && !heard && !arriving {
 				absent[id] = true
@@ -44,8 +45,8 @@ func (c *Cluster) Absent() map[segue.NodeID]bool {
 func (c *Cluster) StalledPeers() []segue.NodeName {
 	var names []segue.NodeName
 
-	for _, m := range c.gossip.Members() {
-		if inCluster(m) && m.Meta.Flags.Has(gossip.FlagDiskStalled) {
+	for _, m := range c.local.Gossip.Members() {
+		if local.InCluster(m) && m.Meta.Flags.Has(gossip.FlagDiskStalled) {
 			names = append(names, m.Name)
 		}
 	}
@@ -57,7 +58,7 @@ func (c *Cluster) StalledPeers() []segue.NodeName {
 // node may be a standby that the table does not list as the mirror yet. The result is for reporting only.
 // A sole host needs no mirror.
 func (c *Cluster) MirrorCounts() (mirrored, unmirrored int) {
-	c.machine.View(func(t *ownership.Table) {
+	c.local.Machine.View(func(t *ownership.Table) {
 		if t.HasSoleHost() {
 			return
 		}
@@ -65,7 +66,7 @@ func (c *Cluster) MirrorCounts() (mirrored, unmirrored int) {
 		for i := range t.Shards {
 			switch s := &t.Shards[i]; {
 			case s.AssignedMirror.IsZero():
-			case s.Mirror.Session != 0, c.machine.Switching(segue.ShardID(i)):
+			case s.Mirror.Session != 0, c.local.Machine.Switching(segue.ShardID(i)):
 				mirrored++
 			default:
 				unmirrored++

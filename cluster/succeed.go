@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/liveness"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -34,11 +35,11 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 	shards, expired := w.observeOrphans(t), map[segue.NodeID]string{}
 
 	for id, m := range t.Members {
-		if m.Fenced || id == w.c.id {
+		if m.Fenced || id == w.c.local.ID {
 			continue
 		}
 
-		if reason, ok := w.c.leases.RevokeToFence(&m, w.c.cfg.FenceAfter, w.c.leases.now()); ok {
+		if reason, ok := w.c.live.Leases.RevokeToFence(&m, w.c.cfg.FenceAfter, w.c.live.Leases.Now()); ok {
 			expired[id] = reason
 		}
 	}
@@ -47,15 +48,15 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 		return succession.Decision{}
 	}
 
-	ev := w.c.evidence(t)
+	ev := w.c.live.Evidence(t)
 	ev.Shards = shards
 
 	for id, m := range t.Members {
-		if id == w.c.id || w.c.cfg.NoEarlyFence || !succession.FencesEarly(t, ev, &m) {
+		if id == w.c.local.ID || w.c.cfg.NoEarlyFence || !succession.FencesEarly(t, ev, &m) {
 			continue
 		}
 
-		if reason, ok := w.c.leases.RevokeToFence(&m, w.c.cfg.Lease, w.c.leases.now()); ok {
+		if reason, ok := w.c.live.Leases.RevokeToFence(&m, w.c.cfg.Lease, w.c.live.Leases.Now()); ok {
 			expired[id] = reason + "; its state is in the shared store"
 		}
 	}
@@ -75,7 +76,7 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 // note records the members whose shards d reserves for their return, and logs the decision.
 func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.Decision) {
 	for _, id := range d.Reserved {
-		w.c.absences.update(t, id, func(a *absence) { a.reserved = true })
+		w.c.live.Absences.Update(t, id, func(a *liveness.Absence) { a.Reserved = true })
 	}
 
 	// A stopping leader records that it is about to fence a member that may still be running. It does so before
@@ -84,7 +85,7 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 	for id, known := range ev.Members {
 		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned || t.Members[id].Fenced
 		if known.Expired != "" && !ended {
-			w.c.stop.Apply(stopstate.CutOff)
+			w.c.local.Stop.Apply(stopstate.CutOff)
 		}
 	}
 
@@ -114,7 +115,7 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 
 // observeOrphans returns the evidence about the shards whose owner may not serve.
 func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.Shard {
-	shards, leases := map[segue.ShardID]succession.Shard{}, w.c.leases
+	shards, leases := map[segue.ShardID]succession.Shard{}, w.c.live.Leases
 
 	for id, s := range t.All() {
 		if s.Owner.IsZero() || t.Serves(s.Owner, s.OwnerInc) {
@@ -122,7 +123,7 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 		}
 
 		o, mirror := w.orphans[id], t.Members[s.AssignedMirror]
-		former := w.c.machine.FormerMirror(id)
+		former := w.c.local.Machine.FormerMirror(id)
 
 		if ended := !t.Live(s.Owner, s.OwnerInc); o.epoch != s.Epoch || o.ended != ended || o.former != former.Inc {
 			o = orphanWatch{epoch: s.Epoch, ended: ended, since: time.Now(), former: former.Inc}
@@ -132,13 +133,13 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 		case o.mirror != mirror.Inc:
 			o.mirror = mirror.Inc
 			o.renewals = 0
-			o.counted = leases.now()
+			o.counted = leases.Now()
 		case leases.RenewedSince(&mirror, o.counted):
-			o.renewals, o.counted = o.renewals+1, leases.now()
+			o.renewals, o.counted = o.renewals+1, leases.Now()
 		}
 
 		known := succession.Shard{
-			Storage: w.c.machine.OwnerStorage(s), Processes: leases.reports.count(id), Unused: w.c.machine.Usage(id).Unused,
+			Storage: w.c.local.Machine.OwnerStorage(s), Processes: leases.Reports.Count(id), Unused: w.c.local.Machine.Usage(id).Unused,
 			Orphaned: time.Since(o.since), ProfileFresh: o.renewals >= freshAfter,
 		}
 

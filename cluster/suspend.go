@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -10,20 +11,20 @@ import (
 func (w *work) suspend(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 
-	for _, id := range sorted(t.Members) {
+	for _, id := range local.SortedIDs(t.Members) {
 		m := t.Members[id]
 
 		switch {
 		case m.Fenced || !m.Hosting:
-		case w.c.profiles.of(&m).Withdrawn && (m.Suspended || partnered(t, id)):
+		case w.c.live.Profiles.Of(&m).Withdrawn && (m.Suspended || local.Partnered(t, id)):
 			cmds = append(cmds, succession.SuspendWithdrawn(t, &m)...)
 		case m.Suspended: // may be this node, suspended by a former leader
-			if w.c.leases.Readmit(&m, w.c.leases.now()) {
+			if w.c.live.Leases.Readmit(&m, w.c.live.Leases.Now()) {
 				cmds = append(cmds, readmit(t, &m))
 			}
-		case id == w.c.id:
-		case w.c.doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
-		case w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
+		case id == w.c.local.ID:
+		case w.c.live.Doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
+		case w.c.live.Leases.RevokeToSuspend(&m, w.c.live.Leases.Now()):
 			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})
 		}

@@ -1,14 +1,15 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/request"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/liveness"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
@@ -18,17 +19,16 @@ func TestLeaderResumesItself(t *testing.T) {
 	table := ownership.New()
 	table.Level, table.Members[m.Node] = ownership.LevelSuspend, m
 
-	l := newLeases(&Config{Clock: func() int64 { return 1 }, Lease: 5 * time.Second},
-		func(context.Context) error { return nil }, func(f func(*ownership.Table)) { f(table) }, nil)
-	l.lead(nil)
+	l := &liveness.Leases{Grantor: lease.NewGrantor(5 * time.Second), Now: func() int64 { return 1 }}
+	l.Lead(l.Now())
 
-	w := &work{c: &Cluster{id: m.Node, leases: l}}
+	w := &work{c: &Cluster{local: &local.Node{ID: m.Node}, live: &liveness.Subsystem{Leases: l}}}
 	if got := w.suspend(table); len(got) != 0 {
 		t.Errorf("suspend() before the leader asks itself for a lease = %v, want nothing", got)
 	}
 
-	if _, err := l.renew(t.Context(), m.Node, &request.RenewBody{Node: m.Node, Inc: m.Inc}); !errors.Is(err, segue.ErrRetry) {
-		t.Errorf("renew() of a suspended node = %v, want %v", err, segue.ErrRetry)
+	if err := l.Grant(&m, l.Now()); !errors.Is(err, segue.ErrRetry) {
+		t.Errorf("Grant() to a suspended node = %v, want %v", err, segue.ErrRetry)
 	}
 
 	if got, want := w.suspend(table), (ownership.Resume{Node: m.Node, Inc: m.Inc}); !slices.Contains(got, ownership.Command(want)) {

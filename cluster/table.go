@@ -1,121 +1,74 @@
 package cluster
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-	"time"
+	"context"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/request"
-	"github.com/segue-cluster/segue/internal/cluster/consensus"
+	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
-// record returns a node's entry in the table, the zero Member if it has none.
-func (c *Cluster) record(node segue.NodeID) (m ownership.Member) {
-	c.machine.View(func(t *ownership.Table) { m = t.Members[node] })
+// An Update is what one log entry changed on this node. See [fsm.Update] for its fields.
+type Update = fsm.Update
 
-	return m
-}
+// ShardState is a shard's record and the status of its nodes. See [fsm.ShardState] for its fields.
+type ShardState = fsm.ShardState
 
-// inRaft reports whether a node is in raft's configuration, or may be.
-func (c *Cluster) inRaft(node segue.NodeID) bool {
-	servers, _, err := c.raft.Servers()
+// A Route identifies the owner of a shard. See [fsm.Route] for its fields.
+type Route = fsm.Route
 
-	return err != nil || slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == node })
-}
+// States returns the state of every shard in the local table, and the index that it reflects.
+// Updates up to that index are redundant.
+func (c *Cluster) States() (uint64, []ShardState) { return c.local.Machine.States() }
 
-// votes reports whether a node is a voter.
-func (c *Cluster) votes(node segue.NodeID) bool {
-	servers, _, err := c.raft.Servers()
+// Changed returns a channel that is closed when the next log entry is applied.
+func (c *Cluster) Changed() <-chan struct{} { return c.local.Machine.Changed() }
 
-	return err == nil && slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == node && s.Voter })
-}
-
-// voterIDs returns the voters in the latest configuration, or none if it cannot be read.
-func voterIDs(r *consensus.Raft) []segue.NodeID {
-	var ids []segue.NodeID
-
-	servers, _, _ := r.Servers()
-	for _, s := range servers {
-		if s.Voter {
-			ids = append(ids, s.ID)
-		}
+// CatchUp waits until the local table has every change that the leader has now, and so every
+// change that another node can have reported.
+func (c *Cluster) CatchUp(ctx context.Context) error {
+	leader, err := c.local.FindLeader(ctx)
+	if err != nil {
+		return err
 	}
 
-	return ids
-}
-
-func (c *Cluster) serverIDs() []segue.NodeID {
-	servers, _, _ := c.raft.Servers() // none, if they cannot be read
-	ids := make([]segue.NodeID, len(servers))
-
-	for i, s := range servers {
-		ids[i] = s.ID
+	s, err := c.local.StatusOf(ctx, leader)
+	if err != nil {
+		return err
 	}
 
-	return ids
+	return c.local.Machine.Until(ctx, func(t *ownership.Table) bool { return t.Index >= s.Table })
 }
 
-func sorted(members map[segue.NodeID]ownership.Member) []segue.NodeID {
-	return slices.SortedFunc(maps.Keys(members), func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
+// Route returns the node that serves a process according to the local table. That is the shard's owner, unless the
+// process is quarantined and so has an owner of its own. The route is zero before the cluster has formed.
+func (c *Cluster) Route(shard segue.ShardID, addr segue.Address) (r Route, quarantined bool) {
+	return c.local.Machine.Route(shard, addr)
 }
 
-// partnered reports whether a node is the owner or the mirror of a mirrored shard.
-func partnered(t *ownership.Table, node segue.NodeID) bool {
-	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-		return s.Mirror.Session != 0 && (s.Owner == node || s.Mirror.Node == node)
-	})
+// Table calls f with the local table, which f must neither modify nor retain.
+func (c *Cluster) Table(f func(t *ownership.Table)) { c.local.Table(f) }
+
+// Until waits until done returns true for the local table.
+func (c *Cluster) Until(ctx context.Context, done func(t *ownership.Table) bool) error {
+	return c.local.Until(ctx, done)
 }
 
-func staysBeside(t *ownership.Table, node segue.NodeID) bool {
-	for id, m := range t.Members {
-		if id != node && !m.Fenced && !m.Draining {
-			return true
-		}
-	}
+// Shards returns the number of shards, 0 before the cluster is formed.
+func (c *Cluster) Shards() uint32 { return c.local.Shards() }
 
-	return false
+// Propose appends a command to the log through the leader. See [local.Node.Propose] for its outcomes.
+func (c *Cluster) Propose(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
+	return c.local.Propose(ctx, cmd)
 }
 
-// Joined reports whether this incarnation is a member.
-func (c *Cluster) Joined() bool { return c.inc.Load() != 0 }
+// A NamedLoss has a Loss and the Name of its node at the time of the failure.
+type NamedLoss = fsm.NamedLoss
 
-// Leased reports whether this node may serve its shards now, by the clock in [Config]. The
-// holder treats a lease as 10% shorter than the leader does.
-func (c *Cluster) Leased() bool { return c.LeasedAt(c.cfg.Clock()) }
+// Losses returns the newest [ownership.MaxLosses] losses, and older ones whose shards still
+// refuse calls because of them, oldest first.
+func (c *Cluster) Losses() []NamedLoss { return c.local.Machine.Losses() }
 
-// Unleased returns how long this node has been without a lease: 0 while it has one, and false
-// if it never had one.
-func (c *Cluster) Unleased() (time.Duration, bool) { return c.holder.Unleased(c.cfg.Clock()) }
-
-// follow checks whether this node may install a snapshot from Raft, and logs a change of generation.
-func (c *Cluster) follow(t, next *ownership.Table) error {
-	err := follows(t, next, c.raft.Applied())
-	if err == nil && t.Formed() && t.Generation != next.Generation {
-		c.cfg.Logger.Warn("cluster was recovered after quorum loss", "generation", next.Generation)
-	}
-
-	return err
-}
-
-// follows returns an error if a node that has applied the log up to the given position cannot replace t with next,
-// because the cluster was recovered from an older log than its own.
-func follows(t, next *ownership.Table, applied consensus.Position) error {
-	if !t.Formed() || t.Generation == next.Generation ||
-		(next.Generation == t.Generation+1 && consensus.Position(next.Base).Covers(applied)) {
-		return nil
-	}
-
-	return fmt.Errorf("the cluster was recovered as generation %d from a node with an older log than this one; keep a copy of its files, "+
-		"which may hold state, and restart this node with an empty data directory: %w", next.Generation, segue.ErrFenced)
-}
-
-// A receivedGrant is the leader's response to a lease renewal of this node.
-type receivedGrant struct {
-	request.GrantBody
-
-	leader segue.NodeID
-	index  uint64 // index of the local table when the request was sent
-}
+// LossTotals returns the number of losses and of lost processes, including those that
+// [Cluster.Losses] no longer lists.
+func (c *Cluster) LossTotals() (losses int, processes uint64) { return c.local.Machine.LossTotals() }

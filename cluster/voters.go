@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -54,7 +55,7 @@ func (v *votersWork) run(ctx context.Context) {
 			woken = v.c.wakeVoters
 
 			if len(v.c.leavers()) > 0 {
-				wait = eagerPause(v.advanced, wait)
+				wait = local.EagerPause(v.advanced, wait)
 			}
 		}
 
@@ -82,13 +83,13 @@ func (v *votersWork) missesPolls() bool {
 // which calls for frequent polls: if half of them fail, the leader can restore a quorum by removing one, but only
 // until Raft's leader lease expires and it steps down.
 func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok bool) {
-	servers, index, err := v.c.raft.Servers()
+	servers, index, err := v.c.local.Raft.Servers()
 	if err != nil {
 		return voters.Action{}, false, false
 	}
 
 	view := voters.View{
-		Now: time.Now(), Leader: v.c.id, Term: v.c.raft.Term(), ConfigIndex: index, Commit: v.c.raft.Progress().Commit,
+		Now: time.Now(), Leader: v.c.local.ID, Term: v.c.local.Raft.Term(), ConfigIndex: index, Commit: v.c.local.Raft.Progress().Commit,
 		Changed: v.changed, Leaving: v.c.leavers(), Verdicts: v.verdicts,
 	}
 
@@ -101,11 +102,11 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 
 	polls := v.poll(ctx, &view, even)
 
-	v.c.Judge(func(j *fitness.Judge, t *ownership.Table) { v.verdicts = j.Polled(t, polls, even, time.Now()) })
+	v.c.live.Judge(func(j *fitness.Judge, t *ownership.Table) { v.verdicts = j.Polled(t, polls, even, time.Now()) })
 
 	view.Now, view.Progress, view.Verdicts = time.Now(), v.progress, v.verdicts
 
-	v.c.machine.View(func(t *ownership.Table) { view.Table = v.c.profiles.annotate(t.Clone()) })
+	v.c.local.Machine.View(func(t *ownership.Table) { view.Table = v.c.live.Profiles.Annotate(t.Clone()) })
 	v.adjustTime(ctx, &view)
 
 	if !view.Table.Formed() {
@@ -113,13 +114,13 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	}
 
 	view.Wanted, view.Standbys = voters.Wanted(view.Table, v.c.cfg.GrowVoters), voters.Standbys
-	view.Joining = v.c.admissions.within(fenceCommits * v.c.DiskAllowance())
+	view.Joining = v.c.admissions.within(local.FenceCommits * v.c.local.DiskAllowance())
 
 	return v.timing(&view).Next(view), even, true
 }
 
 func (v *votersWork) timing(view *voters.View) voters.Config {
-	return voters.Timing(view, v.c.cfg.stretch(fitness.PollTrip), v.c.DiskAllowance())
+	return voters.Timing(view, v.c.cfg.Stretch(fitness.PollTrip), v.c.local.DiskAllowance())
 }
 
 // adjustTime keeps the cluster's time at the median of the wall clocks that the polls have read.
@@ -137,11 +138,11 @@ func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
 		}
 	}
 
-	delete(others, v.c.id)
+	delete(others, v.c.local.ID)
 
 	// A restarted sole voter would be a majority by itself, although the nodes that wait to join have clocks too.
 	if len(others) < 2 {
-		witnesses, known := v.c.clockWitnesses()
+		witnesses, known := v.c.local.ClockWitnesses()
 		if !known && len(others) == 0 {
 			return
 		}
@@ -168,14 +169,14 @@ func (v *votersWork) due(view *voters.View) (ids []segue.NodeID) {
 			v.progress[s.ID] = p
 		}
 
-		if s.ID != v.c.id {
+		if s.ID != v.c.local.ID {
 			ids = append(ids, s.ID)
 		}
 	}
 
 	v.polls++
 	if v.polls%pollAll != 1 {
-		v.c.machine.View(func(t *ownership.Table) {
+		v.c.local.Machine.View(func(t *ownership.Table) {
 			view.Table, view.Progress = t, v.progress
 			ids = v.timing(view).Poll(view, pollSpare)
 		})
@@ -193,7 +194,7 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 
 	config, began := v.timing(view), time.Now()
 	answers, polls := map[segue.NodeID]voters.Progress{}, map[segue.NodeID]fitness.Poll{}
-	writes := map[segue.NodeID]int64{v.c.id: v.c.disks.reported()}
+	writes := map[segue.NodeID]int64{v.c.local.ID: v.c.local.Disks.Reported()}
 
 	ctx, cancel := context.WithTimeout(ctx, config.PollTimeout)
 	defer cancel()
@@ -205,13 +206,13 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 			var found fitness.Poll
 
 			// With an even number of voters, nothing may delay the next poll.
-			if v.verdicts[id] == fitness.Unreachable && before.Missed%fitness.MissesPerSearch == 0 && !even && v.c.votes(id) {
+			if v.verdicts[id] == fitness.Unreachable && before.Missed%fitness.MissesPerSearch == 0 && !even && v.c.local.Votes(id) {
 				found.Gone = v.search(ctx, view, id)
 			}
 
 			p := config.Unanswered(before)
 
-			status, err := v.c.statusOf(ctx, id)
+			status, err := v.c.local.StatusOf(ctx, id)
 			if err == nil && status.Node == id {
 				contact := time.Duration(status.Contact) * time.Millisecond
 				if status.Contact < 0 {
@@ -221,7 +222,7 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 				p = config.Answered(before, voters.Progress{
 					Heard: time.Now(), Commit: view.Commit, Applied: status.Applied, Contact: contact, Term: status.Term,
 				})
-				found.Late = time.Since(began) > v.c.cfg.stretch(fitness.PollTrip)
+				found.Late = time.Since(began) > v.c.cfg.Stretch(fitness.PollTrip)
 			}
 
 			mu.Lock()
@@ -233,12 +234,12 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 
 	wg.Wait()
 	maps.Copy(v.progress, answers)
-	v.c.disks.polled.Store(&writes)
-	v.c.disks.slowest.Store(slices.Max(slices.Collect(maps.Values(writes))))
+	v.c.local.Disks.Polled.Store(&writes)
+	v.c.local.Disks.Slowest.Store(slices.Max(slices.Collect(maps.Values(writes))))
 
 	for id, progress := range v.progress {
 		p := polls[id]
-		p.Missed, p.Silent = progress.Missed, v.c.leases.SinceRenewal(new(v.c.record(id)), v.c.leases.now())
+		p.Missed, p.Silent = progress.Missed, v.c.live.Leases.SinceRenewal(new(v.c.local.Member(id)), v.c.live.Leases.Now())
 
 		if asked, leaves := view.Leaving[id]; leaves {
 			p.Silent = min(p.Silent, time.Since(asked))
@@ -267,7 +268,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 		ctx = context.WithoutCancel(ctx) // the transfer itself cancels ctx, before the new leader is known
 	}
 
-	ctx, cancel := v.c.withCommits(ctx, actTimeout, 2)
+	ctx, cancel := v.c.local.WithCommits(ctx, actTimeout, 2)
 	defer cancel()
 
 	var err error
@@ -276,13 +277,13 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	case voters.None, voters.Wait:
 		return
 	case voters.AddNonvoter:
-		err = v.c.raft.AddNonvoter(ctx, a.Node)
+		err = v.c.local.Raft.AddNonvoter(ctx, a.Node)
 	case voters.Promote:
-		err = v.c.raft.Promote(ctx, a.Node)
+		err = v.c.local.Raft.Promote(ctx, a.Node)
 	case voters.Transfer:
-		err = v.c.raft.TransferTo(ctx, a.Node)
+		err = v.c.local.Raft.TransferTo(ctx, a.Node)
 	case voters.Remove:
-		err = v.c.raft.Remove(ctx, a.Node)
+		err = v.c.local.Raft.Remove(ctx, a.Node)
 	}
 
 	v.changed = time.Now()

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/internal/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/cluster/identity"
 	"github.com/segue-cluster/segue/internal/net/transport"
@@ -58,7 +59,7 @@ func needsOperator(why error) bool {
 		}
 	}
 
-	return errors.As(why, new(adviceError))
+	return errors.As(why, new(local.AdviceError))
 }
 
 // alone returns why no peer was reached, or nil if that is unknown. Only the goroutine that runs enter may call
@@ -96,12 +97,12 @@ func (j *joiner) withSeedFailure(ctx context.Context, err error) error {
 // probe reads the certificates at the likely data ports of the seeds, because a failed gossip exchange does not
 // show whether a seed has a different cookie or a different cluster name. It returns nil if it finds no mismatch.
 func (j *joiner) probe(ctx context.Context, seeds []string) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 
 	for _, seed := range seeds[:min(len(seeds), maxProbes)] {
-		for _, addr := range likelyDataAddrs(seed, j.gossip.Addr().Port(), j.c.boundData().Port()) {
-			conn, err := j.c.transport.DialAddr(ctx, addr, transport.RPC)
+		for _, addr := range likelyDataAddrs(seed, j.gossip.Addr().Port(), j.c.local.BoundData().Port()) {
+			conn, err := j.c.local.Transport.DialAddr(ctx, addr, transport.RPC)
 			if err == nil {
 				_ = conn.Close()
 			}

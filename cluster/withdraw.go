@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
@@ -18,26 +19,26 @@ const withdrawTimeout = time.Second // bounds [Cluster.Withdraw], which delays a
 // Withdraw waits until this node and the stopping owners that it mirrors are suspended. An owner that still serves
 // would end its mirror as soon as this node closes the stream.
 func (c *Cluster) Withdraw(ctx context.Context) {
-	if !c.stop.Apply(stopstate.Withdraw) {
+	if !c.local.Stop.Apply(stopstate.Withdraw) {
 		return
 	}
 
-	wake(c.wakeLease)
+	local.Wake(c.local.RenewEarly)
 
-	if _, led := c.raft.Leader(); !led || !c.Joined() {
+	if _, led := c.local.Raft.Leader(); !led || !c.local.Joined() {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
 	defer cancel()
 
-	_ = c.machine.Until(ctx, func(t *ownership.Table) bool { // the copies are saved in any case
-		if t.Serves(c.id, c.Inc()) && partnered(t, c.id) {
+	_ = c.local.Machine.Until(ctx, func(t *ownership.Table) bool { // the copies are saved in any case
+		if t.Serves(c.local.ID, c.local.Inc()) && local.Partnered(t, c.local.ID) {
 			return false
 		}
 
 		return !slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
-			return s.Mirror.Node == c.id && t.Serves(s.Owner, s.OwnerInc) && t.Members[s.Owner].Draining
+			return s.Mirror.Node == c.local.ID && t.Serves(s.Owner, s.OwnerInc) && t.Members[s.Owner].Draining
 		})
 	})
 }
