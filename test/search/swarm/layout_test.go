@@ -217,6 +217,7 @@ func withLayout(p plan) plan {
 	for i := range p.steps {
 		if s := &p.steps[i]; slices.Contains([]string{"serve", "restart", "drain"}, s.name) && chance(r, 60) {
 			s.action, p.Layout.Balances = action{name: "resize", run: (*world).resize}, true
+			p.Shards = 6 // with fewer, a new node may get none
 		}
 	}
 

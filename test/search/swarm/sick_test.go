@@ -31,8 +31,8 @@ var sickSeeds = slices.Concat(flatSickSeeds, layoutSickSeeds)
 // flatSickSeeds never draw a layout, because they were chosen for what they reach with one node on each host.
 var flatSickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
 
-// layoutSickSeeds draw a layout.
-var layoutSickSeeds = []uint64{}
+// layoutSickSeeds draw a layout, with balancing, a sick zone, jitter, general slowness or a replacement.
+var layoutSickSeeds = []uint64{500003, 500006, 500015, 500016, 500023, 500025}
 
 // defaultSickSeeds draw the defaults.
 var defaultSickSeeds = []uint64{7008, 7011, 7015, 7016, 7028}

@@ -3,7 +3,11 @@
 package swarm_test
 
 import (
+	"fmt"
+	"slices"
 	"sync"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -158,4 +162,45 @@ func (o *spreadOracle) hadRoom(h *spreadHistory, m *ownership.Member, from time.
 	since, usable := h.usable[m.Inc]
 
 	return usable && from.Sub(since) > noticeRoom && from.Sub(o.troubled[hostOf(m.Name)]) > forgetFaults
+}
+
+// A mirror may move to its owner's host or zone only if no node farther away has room.
+func TestSpreadOracle(t *testing.T) {
+	t.Parallel()
+
+	sites := map[string]site{"m1": {"z1", "h1"}, "m2": {"z2", "h2"}, "m3": {"z1", "h1"}, "m4": {"z1", "h3"}, "m5": {"z3", "h4"}}
+
+	for name, c := range map[string]struct {
+		to       byte
+		draining []byte
+		want     int
+	}{
+		"same host":                     {to: 3, want: 1},
+		"same zone":                     {to: 4, want: 1},
+		"another zone":                  {to: 5},
+		"same host, room in the zone":   {to: 3, draining: []byte{2, 5}, want: 1},
+		"same zone, no room outside it": {to: 4, draining: []byte{2, 5}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			j, table := &journal{began: time.Now()}, ownership.New()
+			o := newSpreadOracle(j, func(machine string) site { return sites[machine] })
+
+			for n := byte(1); n <= 5; n++ {
+				table.Members[segue.NodeID{n}] = ownership.Member{
+					Inc: segue.Incarnation(n), Name: fmt.Sprint("bank_1.0.0@m", n), Hosting: true, Draining: slices.Contains(c.draining, n),
+				}
+			}
+
+			for _, mirror := range []ownership.Mirror{{Node: segue.NodeID{2}, Session: 1}, {}, {Node: segue.NodeID{c.to}, Session: 2}} {
+				table.Index++
+				table.Shards = []ownership.Shard{{Owner: segue.NodeID{1}, OwnerInc: 1, AssignedMirror: mirror.Node, Mirror: mirror}}
+				o.observe(table)
+				time.Sleep(2 * noticeRoom) // simulated time; a node has room only after the leader could notice it
+			}
+
+			if len(j.violations) != c.want {
+				t.Errorf("%s: the violations are %q, want %d", name, j.violations, c.want)
+			}
+		})
+	}
 }

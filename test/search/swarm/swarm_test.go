@@ -35,8 +35,8 @@ var ownSeeds = slices.Concat(flatSeeds, layoutSeeds)
 // flatSeeds never draw a layout, because they were chosen for what they reach with one node on each host.
 var flatSeeds = slices.Concat(volatileSeeds, defaultSeeds, swarmAppSeeds)
 
-// layoutSeeds draw a layout.
-var layoutSeeds = []uint64{}
+// layoutSeeds draw a layout, and a step in which nodes join and leave.
+var layoutSeeds = []uint64{500036, 500090, 500142}
 
 // defaultSeeds draw the defaults.
 var defaultSeeds = []uint64{7009, 7020, 7023, 7025, 7038, 7047, 7050, 7067, 7082, 7097}
