@@ -103,7 +103,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 	return nil
 }
 
-// checkVersions stands in for [Cluster.awaitOlderMembers] unless a node of this version leads. Gossip cannot tell whether an
+// checkVersions stands in for [leader.Subsystem.awaitOlderMembers] unless a node of this version leads. Gossip cannot tell whether an
 // older node is a member, so each one that runs keeps this node from joining or forming a cluster.
 func (j *joiner) checkVersions(ctx context.Context) error {
 	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/leader"
 	"github.com/segue-cluster/segue/cluster/internal/liveness"
 	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/request"
@@ -16,8 +14,15 @@ import (
 	"github.com/segue-cluster/segue/internal/net/rpc"
 )
 
+// A [Cluster] has the methods of the three upper subsystems, which nothing else imports.
+type (
+	leading = leader.Subsystem
+)
+
 // A Cluster is one node's control plane. It is safe for concurrent use.
 type Cluster struct {
+	*leading
+
 	// Peers carries requests to other nodes.
 	Peers *rpc.Pool
 
@@ -25,18 +30,10 @@ type Cluster struct {
 	local *local.Node
 	live  *liveness.Subsystem
 
-	joiner     *joiner
-	admissions admissions
+	joiner *joiner
 
 	cookieMu sync.Mutex // held while the keys are changed
 
-	unformed atomic.Pointer[error] // why this leader has not written the log entry that creates the cluster
-
-	leaveMu sync.Mutex // guards the fields below
-	leaving map[segue.NodeID]time.Time
-	drains  drains
-
-	wakeVoters chan struct{} // a request to leave wakes the voters' loop
 }
 
 // New binds the ports and opens the data directory. It starts nothing. The caller must run or
@@ -53,11 +50,8 @@ func New(cfg local.Config) (*Cluster, error) {
 		return nil, err
 	}
 
-	c := &Cluster{
-		cfg: &cfg, local: n, leaving: map[segue.NodeID]time.Time{}, wakeVoters: make(chan struct{}, 1),
-		admissions: admissions{began: map[segue.NodeID]time.Time{}}, Peers: n.Peers,
-	}
-	c.live = liveness.New(c.cfg, n)
+	c := &Cluster{Peers: n.Peers, cfg: &cfg, local: n, live: liveness.New(&cfg, n)}
+	c.leading = leader.New(c.cfg, n, c.live)
 	c.joiner = newJoiner(c)
 	c.handleRequests()
 
@@ -112,7 +106,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&upper, ctx, "join", c.joiner.enter)
 	run(&upper, ctx, "observer", forever(c.observe))
 	run(&upper, ctx, "updates", forever(c.local.Run))
-	run(&upper, ctx, "leader", forever(c.leadWhenElected))
+	run(&upper, ctx, "leader", forever(c.leading.Run))
 	run(&upper, ctx, "predecessor", forever(c.certifyPredecessor))
 	run(&upper, ctx, "conditions", forever(c.watchConditions))
 	run(&upper, ctx, "branches", forever(c.watchBranches))
@@ -150,23 +144,11 @@ func (c *Cluster) closed(errs chan error) error {
 
 // handleRequests registers the handler of each operation.
 func (c *Cluster) handleRequests() {
-	request.OpPropose.Handle(c.local.Mux, c.serveProposal)
-	request.OpJoin.Handle(c.local.Mux, c.serveJoin)
-	request.OpLeave.Handle(c.local.Mux, c.release)
 	request.OpAsk.Handle(c.local.Mux, c.asked)
-	request.OpForceLeave.Handle(c.local.Mux, c.forceLeave)
 	request.OpCookie.Handle(c.local.Mux, c.changeCookie)
-	request.OpTransfer.Handle(c.local.Mux, c.transfer)
-	request.OpRemove.Handle(c.local.Mux, c.remove)
 	request.OpPromise.Handle(c.local.Mux, c.joiner.askedPromise)
-	request.OpResign.Handle(c.local.Mux, c.releaseVote)
-	request.OpCheckpointed.Handle(c.local.Mux, c.checkpointed)
 	request.OpRecover.Handle(c.local.Mux, c.serveRecovery)
 	request.OpPull.Handle(c.local.Mux, c.relayLog)
-	request.OpGeneration.Handle(c.local.Mux, c.serveGeneration)
 	request.OpPredecessor.Handle(c.local.Mux, c.predecessorOf)
 	request.OpRewound.Handle(c.local.Mux, c.recordRewind)
-	request.OpMissing.Handle(c.local.Mux, c.serveMissing)
-	request.OpConnects.Handle(c.local.Mux, c.serveConnects)
-	request.OpClaim.Handle(c.local.Mux, c.serveClaim)
 }

@@ -21,7 +21,7 @@ import (
 
 const enterEvery = 100 * time.Millisecond // interval between attempts to join
 
-// A joiner takes a node from its start to membership, by joining a cluster or by forming one. [Cluster.admit] is
+// A joiner takes a node from its start to membership, by joining a cluster or by forming one. [leader.Subsystem.admit] is
 // the leader's side.
 type joiner struct {
 	c      *Cluster

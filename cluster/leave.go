@@ -300,7 +300,7 @@ func (c *Cluster) drained(ctx context.Context) error {
 	}
 }
 
-// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. [readmit] can
+// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. [leader.readmit] can
 // clear it, because it cannot tell the node's own mark from that of an unfinished reservation.
 func keepMark(ctx context.Context, log notes.Log, mark ownership.Drain, index uint64) {
 	removed := func(t *ownership.Table) bool {

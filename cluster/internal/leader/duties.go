@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/liveness"
 	"github.com/segue-cluster/segue/cluster/internal/local"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
-	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/cluster/history"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -20,139 +19,13 @@ import (
 )
 
 const (
-	dutyEvery  = 50 * time.Millisecond // interval between passes over the table, if nothing wakes the leader
-	placeAfter = 5 * time.Second       // how long the first placement waits for the expected number of hosts
-	shedEvery  = 10 * time.Second      // interval between moves off nodes that are low on memory, so that readings can catch up
+	placeAfter = 5 * time.Second  // how long the first placement waits for the expected number of hosts
+	shedEvery  = 10 * time.Second // interval between moves off nodes that are low on memory, so that readings can catch up
 )
-
-// leadWhenElected does the leader's work whenever this node leads, until ctx is
-// done.
-func (c *Cluster) leadWhenElected(ctx context.Context) {
-	for {
-		changed := c.local.Raft.LeaderChanged()
-
-		if c.local.Raft.IsLeader() {
-			c.lead(ctx)
-		}
-
-		c.local.RefreshMeta()
-
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// lead does the leader's work until this node does not lead any more.
-func (c *Cluster) lead(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	var watching sync.WaitGroup
-	defer watching.Wait()
-
-	watching.Go(func() {
-		c.whileLeading(ctx)
-		cancel()
-	})
-
-	term, member := c.local.Raft.Term(), c.local.Joined()
-
-	watching.Go(func() { c.stepDownIfUnfit(ctx, term) })
-
-	if !c.applyEarlierTerms(ctx, member) {
-		return
-	}
-
-	c.live.Lead(term)
-	defer c.live.Leases.Resign()
-
-	c.cfg.Logger.InfoContext(ctx, "this node is now the leader", "term", c.local.Raft.Term())
-	c.local.RefreshMeta()
-
-	c.forgetLeavers()
-
-	var background sync.WaitGroup
-
-	background.Go(func() { newVotersWork(c).run(ctx) })
-
-	defer background.Wait()
-	defer cancel()
-
-	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
-	w.confirmed = member
-	tick := time.NewTicker(dutyEvery)
-
-	defer tick.Stop()
-
-	for {
-		changed := c.local.Machine.Changed()
-		w.duties(ctx)
-
-		select {
-		case <-changed:
-			if !clock.Pause(ctx, dutyEvery/10) { // let a burst of entries pass
-				return
-			}
-		case <-c.live.Changed:
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// applyEarlierTerms waits until all entries of former leaders are applied, which must precede any decision. A slow
-// disk can outlast one attempt without ending the leadership. It reports false if ctx ends first. With mark, the barrier is
-// [history.Mark], which saves a commit before the first takeover.
-func (c *Cluster) applyEarlierTerms(ctx context.Context, mark bool) bool {
-	for {
-		attempt, cancel := context.WithTimeout(ctx, local.MaxAllowance) // the voters' disks are not known yet
-
-		var err error
-		if mark {
-			_, err = c.proposeAsLeader(attempt, history.Mark())
-		} else {
-			err = c.local.Raft.Barrier(attempt)
-		}
-
-		cancel()
-
-		if err == nil {
-			return true
-		}
-
-		if !clock.Pause(ctx, dutyEvery) {
-			return false
-		}
-
-		c.cfg.Logger.WarnContext(ctx, "the new leader has not applied the Raft log yet; retrying", "err", err)
-	}
-}
-
-// whileLeading returns when this node does not lead any more, or leads in a later term: another leader may have
-// granted leases in between.
-func (c *Cluster) whileLeading(ctx context.Context) {
-	for term := c.local.Raft.Term(); ; {
-		changed := c.local.Raft.LeaderChanged()
-
-		if !c.local.Raft.IsLeader() || c.local.Raft.Term() != term {
-			return
-		}
-
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
 
 // work is the state that a leader keeps between its passes over the table.
 type work struct {
-	c      *Cluster
+	*Subsystem
 	hosted time.Time                  // since when this leader has seen a possible first owner
 	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
 	forgot time.Time                  // the last check for dead members to remove
@@ -189,18 +62,18 @@ func (w *work) duties(ctx context.Context) {
 		partitioned, formed bool
 	)
 
-	w.c.local.Machine.View(func(t *ownership.Table) {
+	w.local.Machine.View(func(t *ownership.Table) {
 		if t.Index != w.declaredAt {
 			w.declaredAt = t.Index
-			w.c.live.Leases.Declare(liveness.DeclaredWaits(t))
+			w.live.Leases.Declare(liveness.DeclaredWaits(t))
 		}
 
 		partitioned, formed = w.partlyPartitioned(t), t.Formed()
 
 		if formed && !partitioned {
 			w.report(t)
-			w.c.hearOlderMembers(t)
-			cmds = w.decide(w.c.live.Profiles.Annotate(t))
+			w.hearOlderMembers(t)
+			cmds = w.decide(w.live.Profiles.Annotate(t))
 		}
 	})
 
@@ -234,7 +107,7 @@ func (w *work) duties(ctx context.Context) {
 }
 
 func (w *work) propose(ctx context.Context, cmd ownership.Command) {
-	ctx, cancel := w.c.local.WithCommits(ctx, local.DutyTimeout, local.FenceCommits)
+	ctx, cancel := w.local.WithCommits(ctx, local.DutyTimeout, local.FenceCommits)
 	defer cancel()
 
 	r, err := w.submit(ctx, cmd)
@@ -243,7 +116,7 @@ func (w *work) propose(ctx context.Context, cmd ownership.Command) {
 	}
 
 	if err != nil && ctx.Err() == nil && cmd != history.Mark() {
-		w.c.cfg.Logger.WarnContext(ctx, "the leader's proposal had no effect", "command", cmd.Type(), "err", err)
+		w.cfg.Logger.WarnContext(ctx, "the leader's proposal had no effect", "command", cmd.Type(), "err", err)
 	}
 }
 
@@ -255,10 +128,10 @@ func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Res
 	}
 
 	if t := cmd.Type(); t == ownership.TypeFence || t == ownership.TypeSuspend {
-		return w.c.proposeAsLeader(ctx, cmd)
+		return w.proposeAsLeader(ctx, cmd)
 	}
 
-	return w.c.local.Propose(ctx, cmd)
+	return w.local.Propose(ctx, cmd)
 }
 
 // decide returns the most urgent commands that follow from the table and the leader's knowledge of the nodes.
@@ -266,7 +139,7 @@ func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Res
 func (w *work) decide(t *ownership.Table) []ownership.Command {
 	w.looks++
 
-	if !w.confirmed && t.Members[w.c.local.ID].Start == w.c.local.Start {
+	if !w.confirmed && t.Members[w.local.ID].Start == w.local.Start {
 		w.confirmed = true
 
 		return []ownership.Command{history.Mark()}
@@ -301,15 +174,15 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	now := w.c.local.Phase.Now(w.c.cfg.Clock(), w.c.cfg.Time.Now())
+	now := w.local.Phase.Now(w.cfg.Clock(), w.cfg.Time.Now())
 
-	judgement := w.c.cfg.Judgement()
+	judgement := w.cfg.Judgement()
 
 	if cmds := rollout.Judge(t, judgement, now); len(cmds) > 0 {
 		return cmds
 	}
 
-	if cmds := w.deferUnmirroring(t, rollout.Step(extendBake(t, &judgement), now)); len(cmds) > 0 || w.c.gathering(t) {
+	if cmds := w.deferUnmirroring(t, rollout.Step(extendBake(t, &judgement), now)); len(cmds) > 0 || w.gathering(t) {
 		return cmds
 	}
 
@@ -321,7 +194,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	mirrored := w.mirrors.Keep(t, time.Now(), w.c.cfg.BalanceAfter, w.mirrored(t))
+	mirrored := w.mirrors.Keep(t, time.Now(), w.cfg.BalanceAfter, w.mirrored(t))
 	if cmds := w.deferUnmirroring(t, placement.Mirrors(t, mirrored)); len(cmds) > 0 {
 		return cmds
 	}
@@ -362,12 +235,12 @@ func (w *work) awaitsLocations(t *ownership.Table) bool {
 		awaits = (w.known(&m) < patience && m.Hosting && t.Serves(id, m.Inc) && !t.Reported(id)) || awaits
 	}
 
-	return awaits && w.c.cfg.Profile != nil
+	return awaits && w.cfg.Profile != nil
 }
 
 // settled reports whether a member has been up long enough to take part in rebalancing. A node in a crash loop
 // would lose the shards that it received.
-func (w *work) settled(m *ownership.Member) bool { return w.known(m) >= w.c.cfg.BalanceAfter }
+func (w *work) settled(m *ownership.Member) bool { return w.known(m) >= w.cfg.BalanceAfter }
 
 // known returns how long ago this leader first saw a member's incarnation.
 func (w *work) known(m *ownership.Member) time.Duration {
@@ -383,8 +256,8 @@ func (w *work) known(m *ownership.Member) time.Duration {
 func (w *work) dismiss(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 
-	for id := range w.c.leavers() {
-		if m, member := t.Members[id]; member && !w.c.local.InRaft(id) && !membership.Needed(t, id) {
+	for id := range w.leavers() {
+		if m, member := t.Members[id]; member && !w.local.InRaft(id) && !membership.Needed(t, id) {
 			cmds = append(cmds, ownership.Leave{Node: id, Inc: m.Inc})
 		}
 	}
@@ -407,7 +280,7 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 		return nil
 	}
 
-	hosts := w.c.firstOwners(t)
+	hosts := w.firstOwners(t)
 	if w.hosted.IsZero() || len(hosts) == 0 {
 		w.hosted = time.Now()
 	}
@@ -415,7 +288,7 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 	// A host that still opens its store would get none of the first mirrors.
 	opening := len(hosts) > 1 && slices.ContainsFunc(hosts, func(id segue.NodeID) bool { return t.Profiles[id].Unverified })
 
-	if (len(hosts) < int(t.Expect) || opening || w.c.sharedStoreJoins(t)) && time.Since(w.hosted) < placeAfter {
+	if (len(hosts) < int(t.Expect) || opening || w.sharedStoreJoins(t)) && time.Since(w.hosted) < placeAfter {
 		return nil
 	}
 

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -25,33 +25,33 @@ const (
 
 // writeGenesis makes one attempt to append the first entry of a new cluster. It runs on the leader.
 func (w *work) writeGenesis(ctx context.Context) {
-	generation, err := w.c.firstGeneration(ctx)
+	generation, err := w.firstGeneration(ctx)
 	if err != nil {
 		// The cause is not wrapped, because joining nodes receive this error and exit on some codes.
 		err = fmt.Errorf("not forming a cluster until the shared store can be read; check its settings and that it is running: %s: %w",
 			err.Error(), segue.ErrRetry)
-		w.c.unformed.Store(&err)
+		w.unformed.Store(&err)
 		clock.Pause(ctx, generationRetry)
 
 		return
 	}
 
-	w.c.unformed.Store(nil)
+	w.unformed.Store(nil)
 
 	g := ownership.Genesis{
-		Cluster: w.c.cfg.Keys.Cluster(), Generation: generation, Shards: w.c.cfg.Shards, Hash: ownership.ShardHash,
-		Expect: uint8(max(w.c.cfg.Expect, 1)),
+		Cluster: w.cfg.Keys.Cluster(), Generation: generation, Shards: w.cfg.Shards, Hash: ownership.ShardHash,
+		Expect: uint8(max(w.cfg.Expect, 1)),
 	}
 
 	_, _ = rand.Read(g.ID[:]) // never fails
 
-	w.c.local.Yielder.Tracker.Founding(w.c.local.Yielder.Now(), precedence.ID(g.ID[:]))
+	w.local.Yielder.Tracker.Founding(w.local.Yielder.Now(), precedence.ID(g.ID[:]))
 	w.propose(ctx, g)
 }
 
 // whyUnformed returns the error that keeps this leader from forming the cluster, if any.
-func (c *Cluster) whyUnformed() error {
-	if err := c.unformed.Load(); err != nil && c.local.Shards() == 0 {
+func (s *Subsystem) whyUnformed() error {
+	if err := s.unformed.Load(); err != nil && s.local.Shards() == 0 {
 		return *err
 	}
 
@@ -60,22 +60,22 @@ func (c *Cluster) whyUnformed() error {
 
 // firstGeneration returns the generation of a new cluster. A leader without the shared store, such
 // as a keeper, asks a peer that has it.
-func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
+func (s *Subsystem) firstGeneration(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, generationTimeout)
 	defer cancel()
 
-	if c.cfg.FirstGeneration != nil {
-		return c.cfg.FirstGeneration(ctx)
+	if s.cfg.FirstGeneration != nil {
+		return s.cfg.FirstGeneration(ctx)
 	}
 
 	var errs []error
 
-	for _, m := range c.local.Gossip.Members() {
+	for _, m := range s.local.Gossip.Members() {
 		if m.Self || !m.Status.Live() || ownership.StorageOf(m.Start) != ownership.StorageShared {
 			continue
 		}
 
-		b, err := request.OpGeneration.Ask(ctx, c.local, m.Node, &struct{}{})
+		b, err := request.OpGeneration.Ask(ctx, s.local, m.Node, &struct{}{})
 		if err == nil {
 			return b.First, nil
 		}
@@ -87,12 +87,12 @@ func (c *Cluster) firstGeneration(ctx context.Context) (uint64, error) {
 }
 
 // serveGeneration answers [request.OpGeneration].
-func (c *Cluster) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct{}) (*request.GenerationBody, error) {
-	if c.cfg.FirstGeneration == nil {
+func (s *Subsystem) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct{}) (*request.GenerationBody, error) {
+	if s.cfg.FirstGeneration == nil {
 		return nil, fmt.Errorf("this node has no shared store: %w", segue.ErrUnsupported)
 	}
 
-	first, err := c.firstGeneration(ctx)
+	first, err := s.firstGeneration(ctx)
 
 	return &request.GenerationBody{First: first}, err
 }
@@ -100,7 +100,7 @@ func (c *Cluster) serveGeneration(ctx context.Context, _ segue.NodeID, _ *struct
 // firstOwners returns the hosts that may receive the shards of a new cluster. They have its [firstStorage], because
 // other hosts would start stored processes empty. They also hold a lease, so their profiles are known: a shared store
 // must be verified as this cluster's, and no host may lack the store that it needs.
-func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
+func (s *Subsystem) firstOwners(t *ownership.Table) []segue.NodeID {
 	storage := firstStorage(t)
 
 	hosts := placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage == storage })
@@ -110,11 +110,11 @@ func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
 
 	return slices.DeleteFunc(hosts, func(id segue.NodeID) bool {
 		m := t.Members[id]
-		if !c.live.Leases.Leased(&m, c.cfg.Clock()) {
+		if !s.live.Leases.Leased(&m, s.cfg.Clock()) {
 			return true
 		}
 
-		p := c.live.Profiles.Of(&m).Profile // t.Profiles may predate the lease
+		p := s.live.Profiles.Of(&m).Profile // t.Profiles may predate the lease
 
 		return p.Unverified && (storage == ownership.StorageShared || p.StorageFault != "")
 	})
@@ -137,8 +137,8 @@ func firstStorage(t *ownership.Table) ownership.Storage {
 }
 
 // sharedStoreJoins reports whether gossip shows a node that is about to bring the first shared store to the cluster.
-func (c *Cluster) sharedStoreJoins(t *ownership.Table) bool {
-	return firstStorage(t) != ownership.StorageShared && slices.ContainsFunc(c.local.Gossip.Members(), func(m gossip.Member) bool {
+func (s *Subsystem) sharedStoreJoins(t *ownership.Table) bool {
+	return firstStorage(t) != ownership.StorageShared && slices.ContainsFunc(s.local.Gossip.Members(), func(m gossip.Member) bool {
 		return m.Status.Live() && ownership.StorageOf(m.Start) == ownership.StorageShared && t.Members[m.Node].Start != m.Start
 	})
 }

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -22,8 +22,8 @@ const togetherWithin = 500 * time.Millisecond
 // release handles [request.OpLeave] on the leader. It only records the request and reports progress; the leader's loops
 // replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
 // holds nothing and is draining, which prevents new assignments.
-func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
-	if !c.live.LeadsWithLog() {
+func (s *Subsystem) release(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
+	if !s.live.LeadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
@@ -31,13 +31,13 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody
 
 	var member, free, together bool
 
-	c.local.Machine.View(func(t *ownership.Table) {
+	s.local.Machine.View(func(t *ownership.Table) {
 		m := t.Members[node]
 		member, free = m.Inc == inc, m.Draining && !membership.Needed(t, node)
-		together = !local.StaysBeside(t, node) || c.gathering(t)
+		together = !local.StaysBeside(t, node) || s.gathering(t)
 	})
 
-	inRaft := c.local.InRaft(node)
+	inRaft := s.local.InRaft(node)
 
 	switch {
 	case member && !free:
@@ -46,22 +46,22 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody
 		return &request.LeaveBody{Why: "all members may be stopping, so it keeps its vote"}, nil
 	}
 
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
+	s.leaveMu.Lock()
+	defer s.leaveMu.Unlock()
 
 	if !member && !inRaft {
-		delete(c.leaving, node)
+		delete(s.leaving, node)
 
 		return &request.LeaveBody{Gone: true}, nil
 	}
 
-	if _, asked := c.leaving[node]; !asked {
-		c.leaving[node] = time.Now()
-		local.Wake(c.wakeVoters)
+	if _, asked := s.leaving[node]; !asked {
+		s.leaving[node] = time.Now()
+		local.Wake(s.wakeVoters)
 	}
 
 	if !inRaft {
-		local.Wake(c.live.Changed)
+		local.Wake(s.live.Changed)
 	}
 
 	return &request.LeaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil
@@ -69,67 +69,67 @@ func (c *Cluster) release(_ context.Context, _ segue.NodeID, b *request.NodeBody
 
 // leavers returns the nodes that asked this leader to leave, with the time of
 // their first request.
-func (c *Cluster) leavers() map[segue.NodeID]time.Time {
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
+func (s *Subsystem) leavers() map[segue.NodeID]time.Time {
+	s.leaveMu.Lock()
+	defer s.leaveMu.Unlock()
 
-	return maps.Clone(c.leaving)
+	return maps.Clone(s.leaving)
 }
 
 // forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
-// their requests. It also records the drains in progress, so that [Cluster.gathering] does not treat them as new.
-func (c *Cluster) forgetLeavers() {
-	c.local.Machine.View(func(t *ownership.Table) {
-		c.leaveMu.Lock()
-		defer c.leaveMu.Unlock()
+// their requests. It also records the drains in progress, so that [Subsystem.gathering] does not treat them as new.
+func (s *Subsystem) forgetLeavers() {
+	s.local.Machine.View(func(t *ownership.Table) {
+		s.leaveMu.Lock()
+		defer s.leaveMu.Unlock()
 
-		c.drains.observe(t)
+		s.drains.observe(t)
 	})
 
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
+	s.leaveMu.Lock()
+	defer s.leaveMu.Unlock()
 
-	clear(c.leaving)
+	clear(s.leaving)
 
 	select {
-	case <-c.wakeVoters:
+	case <-s.wakeVoters:
 	default:
 	}
 }
 
 // releaseVote handles [request.OpResign] on the leader: the node is taken out of Raft's configuration
 // like one that leaves, although it still owns shards.
-func (c *Cluster) releaseVote(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
-	if !c.live.LeadsWithLog() {
+func (s *Subsystem) releaseVote(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*request.LeaveBody, error) {
+	if !s.live.LeadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
-	if c.local.Member(b.Node).Inc > b.Inc {
+	if s.local.Member(b.Node).Inc > b.Inc {
 		return &request.LeaveBody{Gone: true}, nil
 	}
 
-	c.leaveMu.Lock()
-	if _, asked := c.leaving[b.Node]; !asked {
-		c.leaving[b.Node] = time.Now()
+	s.leaveMu.Lock()
+	if _, asked := s.leaving[b.Node]; !asked {
+		s.leaving[b.Node] = time.Now()
 	}
-	c.leaveMu.Unlock()
+	s.leaveMu.Unlock()
 
-	return &request.LeaveBody{Gone: !c.local.InRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
+	return &request.LeaveBody{Gone: !s.local.InRaft(b.Node), Why: "no other node has replaced this node as a voter yet"}, nil
 }
 
 // gathering reports whether a drain began so recently that the whole cluster may be stopping. Moving the node's shards,
 // mirrors or vote would then only leave fewer copies. If hosts run different releases that are not
 // rejected, the drain is taken for part of a
 // deploy. It runs on the leader.
-func (c *Cluster) gathering(t *ownership.Table) bool {
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
+func (s *Subsystem) gathering(t *ownership.Table) bool {
+	s.leaveMu.Lock()
+	defer s.leaveMu.Unlock()
 
-	if c.drains.observe(t) {
-		c.drains.began = time.Now()
+	if s.drains.observe(t) {
+		s.drains.began = time.Now()
 	}
 
-	if time.Since(c.drains.began) >= togetherWithin {
+	if time.Since(s.drains.began) >= togetherWithin {
 		return false
 	}
 
@@ -141,7 +141,7 @@ func (c *Cluster) gathering(t *ownership.Table) bool {
 		}
 	}
 
-	return len(releases) == 1 && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 })
+	return len(releases) == 1 && slices.ContainsFunc(t.Shards, func(row ownership.Shard) bool { return row.Mirror.Session != 0 })
 }
 
 // drains holds the draining members that the leader has seen.

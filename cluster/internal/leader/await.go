@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -14,31 +14,31 @@ import (
 const reasonCheckpoint = "stopped with a checkpoint"
 
 // checkpointed handles [request.OpCheckpointed] on the leader.
-func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *request.NodeBody) error {
-	if err := c.live.ConfirmTable(ctx); err != nil {
+func (s *Subsystem) checkpointed(ctx context.Context, _ segue.NodeID, b *request.NodeBody) error {
+	if err := s.live.ConfirmTable(ctx); err != nil {
 		return err
 	}
 
-	votes := c.local.Votes(b.Node)
+	votes := s.local.Votes(b.Node)
 
-	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+	return s.enact(ctx, func(t *ownership.Table) []ownership.Command {
 		m := t.Members[b.Node]
-		if !t.Live(b.Node, b.Inc) || c.live.Absences.Of(&m).Abandoned {
+		if !t.Live(b.Node, b.Inc) || s.live.Absences.Of(&m).Abandoned {
 			return nil
 		}
 
-		c.live.Absences.Update(t, b.Node, func(a *liveness.Absence) { a.Checkpointed = true })
+		s.live.Absences.Update(t, b.Node, func(a *liveness.Absence) { a.Checkpointed = true })
 		cmds := succession.EndHandoffs(t, b.Node)
 
 		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
 		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
 		// suspended, or is in contact, may still be waiting for another node to take over its vote. And if no other host has a
 		// lease, all hosts may be stopping, and none could take over a shard.
-		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.live.Leases.Leased(h, c.cfg.Clock()) })
-		resigning := votes && (!m.Suspended || c.live.Leases.InContact(&m, c.cfg.Clock()))
+		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && s.live.Leases.Leased(h, s.cfg.Clock()) })
+		resigning := votes && (!m.Suspended || s.live.Leases.InContact(&m, s.cfg.Clock()))
 
-		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, c.live.Evidence(t), b.Node, true) {
-			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
+		if m.Start == b.Start && !resigning && len(others) > 0 && !succession.OwnerInDoubt(t, s.live.Evidence(t), b.Node, true) {
+			cmds = append(cmds, s.await(t, &m, reasonCheckpoint)...)
 		}
 
 		return cmds
@@ -47,28 +47,28 @@ func (c *Cluster) checkpointed(ctx context.Context, _ segue.NodeID, b *request.N
 
 // await returns the commands that fence a member and reserve its shards for its return, and logs a warning if
 // there are any.
-func (c *Cluster) await(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
+func (s *Subsystem) await(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
 	cmds := t.Await(m.Node, reason)
 	if len(cmds) > 0 {
-		c.logReservation(m, reason)
+		s.logReservation(m, reason)
 	}
 
 	return cmds
 }
 
-func (c *Cluster) logReservation(m *ownership.Member, reason string) {
-	c.cfg.Logger.Warn("reserving the shards of a stopped node until it returns",
+func (s *Subsystem) logReservation(m *ownership.Member, reason string) {
+	s.cfg.Logger.Warn("reserving the shards of a stopped node until it returns",
 		"node", m.Name, "incarnation", m.Inc, "because", reason, "next", ownership.AwaitAdvice(m.Node))
 }
 
 // abandon records an operator's decision not to wait for a member. It runs on the leader.
-func (c *Cluster) abandon(ctx context.Context, m *ownership.Member) error {
-	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+func (s *Subsystem) abandon(ctx context.Context, m *ownership.Member) error {
+	return s.enact(ctx, func(t *ownership.Table) []ownership.Command {
 		if t.Members[m.Node].Inc != m.Inc {
 			return nil
 		}
 
-		c.live.Absences.Update(t, m.Node, func(a *liveness.Absence) { a.Abandoned = true })
+		s.live.Absences.Update(t, m.Node, func(a *liveness.Absence) { a.Abandoned = true })
 
 		if !t.Awaited(m.Node) {
 			return nil

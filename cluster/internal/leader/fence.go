@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -17,33 +17,33 @@ import (
 // Join. The table cannot enforce that without a new type of command, so the leader does: it appends every entry.
 
 // order waits until cmd may be appended. The caller calls done when it has the outcome.
-func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func(), err error) {
-	source, ends := c.endsSource(cmd)
+func (s *Subsystem) order(ctx context.Context, cmd ownership.Command) (done func(), err error) {
+	source, ends := s.endsSource(cmd)
 	if !ends {
 		return func() {}, nil
 	}
 
-	done, err = c.local.HoldOpens(ctx)
+	done, err = s.local.HoldOpens(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	if _, ends := c.endsSource(cmd); !ends { // a duplicate must not block sessions for two more commits
+	if _, ends := s.endsSource(cmd); !ends { // a duplicate must not block sessions for two more commits
 		done()
 
 		return func() {}, nil
 	}
 
 	// An Open whose proposer stopped waiting may not have been applied yet.
-	err = c.local.Raft.Barrier(ctx)
+	err = s.local.Raft.Barrier(ctx)
 	if err == nil {
-		err = c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+		err = s.enact(ctx, func(t *ownership.Table) []ownership.Command {
 			if !t.Live(source.Node, source.Inc) {
 				return nil
 			}
 
-			known := c.live.EvidenceOf(&source)
-			known.Behind = c.live.Profiles.Behind(t)
+			known := s.live.EvidenceOf(&source)
+			known.Behind = s.live.Profiles.Behind(t)
 
 			return succession.Aborts(t, source.Node, &known)
 		})
@@ -59,21 +59,21 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 }
 
 // endsSource reports whether cmd ends a live incarnation that may have stored its shards, or whose former mirrors keep copies.
-func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bool) {
+func (s *Subsystem) endsSource(cmd ownership.Command) (m ownership.Member, ends bool) {
 	if fence, ok := cmd.(ownership.Fence); ok {
-		m = c.local.Member(fence.Node)
+		m = s.local.Member(fence.Node)
 		ends = m.Inc == fence.Inc
 	} else if join, ok := cmd.(ownership.Join); ok {
-		m = c.local.Member(join.Node)
+		m = s.local.Member(join.Node)
 		ends = m.Start != join.Start
 	}
 
-	known := c.live.Absences.Of(&m)
+	known := s.live.Absences.Of(&m)
 
 	stored := m.Storage != ownership.StorageNone || known.Checkpointed || known.Reserved
 
 	if ends && !stored {
-		c.local.Machine.View(func(t *ownership.Table) { stored = len(c.live.Profiles.Behind(t)) > 0 })
+		s.local.Machine.View(func(t *ownership.Table) { stored = len(s.live.Profiles.Behind(t)) > 0 })
 	}
 
 	return m, ends && !m.Fenced && stored
@@ -81,13 +81,13 @@ func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bo
 
 // enact appends the commands that plan derives from the table, in order, and stops at the
 // first that is not applied. It runs on the leader.
-func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []ownership.Command) error {
+func (s *Subsystem) enact(ctx context.Context, plan func(*ownership.Table) []ownership.Command) error {
 	var cmds []ownership.Command
 
-	c.local.Machine.View(func(t *ownership.Table) { cmds = plan(t) })
+	s.local.Machine.View(func(t *ownership.Table) { cmds = plan(t) })
 
 	for _, cmd := range cmds {
-		r, err := c.proposeAsLeader(ctx, cmd)
+		r, err := s.proposeAsLeader(ctx, cmd)
 		if err != nil {
 			return err
 		}
@@ -102,13 +102,13 @@ func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []owner
 
 // proposeAsLeader appends a command that depends on this leader's own observations. It never forwards the command,
 // because a later leader may know more.
-func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
-	entry, err := c.local.Encode(cmd)
+func (s *Subsystem) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
+	entry, err := s.local.Encode(cmd)
 	if err != nil {
 		return ownership.Result{}, fmt.Errorf("propose: %w", err)
 	}
 
-	r, err := c.proposeHere(ctx, entry)
+	r, err := s.proposeHere(ctx, entry)
 	if err != nil {
 		return ownership.Result{}, fmt.Errorf("propose %s: %w", cmd.Type(), err)
 	}
@@ -117,22 +117,22 @@ func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (o
 }
 
 // serveProposal handles [request.OpPropose] on the leader.
-func (c *Cluster) serveProposal(ctx context.Context, _ segue.NodeID, b *request.ProposeBody) (*ownership.Result, error) {
-	return c.proposeHere(ctx, b.Entry)
+func (s *Subsystem) serveProposal(ctx context.Context, _ segue.NodeID, b *request.ProposeBody) (*ownership.Result, error) {
+	return s.proposeHere(ctx, b.Entry)
 }
 
 // proposeHere appends an entry on this node, if it leads.
-func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Result, error) {
+func (s *Subsystem) proposeHere(ctx context.Context, entry []byte) (*ownership.Result, error) {
 	_, cmd, err := ownership.Decode(entry)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
 
-	done, err := c.order(ctx, cmd)
+	done, err := s.order(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 
-	return c.local.Append(ctx, cmd.Type(), entry)
+	return s.local.Append(ctx, cmd.Type(), entry)
 }

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -18,14 +18,14 @@ func (w *work) proposeMark(ctx context.Context, mark ownership.Drain) (ownership
 	note := notes.Reserving.Of(mark.Inc)
 
 	if mark.On {
-		if err := note.Set(ctx, w.c.local, true); err != nil {
+		if err := note.Set(ctx, w.local, true); err != nil {
 			return ownership.Result{}, err
 		}
 	}
 
-	r, err := w.c.proposeAsLeader(ctx, mark)
-	if err == nil && !mark.On && note.Current(w.c.local).Value {
-		err = note.Set(ctx, w.c.local, false)
+	r, err := w.proposeAsLeader(ctx, mark)
+	if err == nil && !mark.On && note.Current(w.local).Value {
+		err = note.Set(ctx, w.local, false)
 	}
 
 	return r, err

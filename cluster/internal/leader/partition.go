@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -32,7 +32,7 @@ const fitnessEvery = 200 * time.Millisecond
 // still has a Raft majority, the silent voters cannot all be dead: their requests fail to reach it. It must
 // therefore not treat silence as death.
 func (w *work) partlyPartitioned(t *ownership.Table) bool {
-	servers, _, err := w.c.local.Raft.Servers()
+	servers, _, err := w.local.Raft.Servers()
 	voters, heard := 0, 0
 
 	for _, s := range servers {
@@ -43,7 +43,7 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		voters++
 
 		m, member := t.Members[s.ID]
-		if s.ID == w.c.local.ID || !member || w.c.live.Leases.InContact(&m, w.c.live.Leases.Now()) || w.c.explainsSilence(&m) {
+		if s.ID == w.local.ID || !member || w.live.Leases.InContact(&m, w.live.Leases.Now()) || w.explainsSilence(&m) {
 			heard++
 		}
 	}
@@ -52,14 +52,14 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		return false
 	}
 
-	w.c.live.Leases.ResetSilence(w.c.live.Leases.Now())
+	w.live.Leases.ResetSilence(w.live.Leases.Now())
 
 	return true
 }
 
 // explainsSilence reports whether a member has a reason not to renew its lease: it is restarting, or is sick and lets it lapse.
-func (c *Cluster) explainsSilence(m *ownership.Member) bool {
-	return c.rejoins(m) || c.rejoinsSlowly(m) || c.live.Profiles.Of(m).Profile.Sick != ""
+func (s *Subsystem) explainsSilence(m *ownership.Member) bool {
+	return s.rejoins(m) || s.rejoinsSlowly(m) || s.live.Profiles.Of(m).Profile.Sick != ""
 }
 
 // hearsMostMachines breaks a tie of the voters. Otherwise a leader of two would hand over to the other if that were the sick one.
@@ -73,82 +73,82 @@ func (w *work) hearsMostMachines(t *ownership.Table) bool {
 
 		members = append(members, id)
 
-		if w.c.live.Leases.Leased(&m, w.c.live.Leases.Now()) {
+		if w.live.Leases.Leased(&m, w.live.Leases.Now()) {
 			heard = append(heard, id)
 		}
 	}
 
-	t = w.c.local.Located(t)
+	t = w.local.Located(t)
 
-	return 1+len(fitness.Machines(t, w.c.local.ID, heard)) > (1+len(fitness.Machines(t, w.c.local.ID, members)))/2
+	return 1+len(fitness.Machines(t, w.local.ID, heard)) > (1+len(fitness.Machines(t, w.local.ID, members)))/2
 }
 
 // rejoinsSlowly reports whether gossip shows that a member has restarted, while slow disks make each request to join outlast a lease.
-func (c *Cluster) rejoinsSlowly(m *ownership.Member) bool {
-	return c.local.DiskAllowance() >= c.cfg.Lease && slices.ContainsFunc(c.local.Gossip.Members(), func(g gossip.Member) bool {
+func (s *Subsystem) rejoinsSlowly(m *ownership.Member) bool {
+	return s.local.DiskAllowance() >= s.cfg.Lease && slices.ContainsFunc(s.local.Gossip.Members(), func(g gossip.Member) bool {
 		return g.Node == m.Node && g.Start != m.Start && g.Status.Live()
 	})
 }
 
 // resignIfUnfit transfers leadership if this leader is partially partitioned, or if it is sick and another voter is known not to be.
 func (w *work) resignIfUnfit(ctx context.Context, partitioned bool) {
-	if (!partitioned && !w.c.live.Profiles.Sick.Load()) || time.Since(w.handed) <= handOverEvery {
+	if (!partitioned && !w.live.Profiles.Sick.Load()) || time.Since(w.handed) <= handOverEvery {
 		return
 	}
 
-	heirs := w.c.heirs(partitioned)
+	heirs := w.heirs(partitioned)
 	if !partitioned {
-		heirs = w.c.lasting(heirs)
+		heirs = w.lasting(heirs)
 	}
 
 	switch {
 	case partitioned:
-		w.c.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
+		w.cfg.Logger.WarnContext(ctx, "lost contact with a majority of voters; transferring leadership")
 	case len(heirs) > 0:
-		w.c.cfg.Logger.WarnContext(ctx, "this node is sick; transferring leadership")
+		w.cfg.Logger.WarnContext(ctx, "this node is sick; transferring leadership")
 	default:
 		return
 	}
 
 	w.handed = time.Now()
-	w.c.handOver(ctx, heirs)
+	w.handOver(ctx, heirs)
 }
 
 // heirs returns the other voters that are known to be healthy, or all others if this leader is partially partitioned. Those that share
 // the least with it come first.
-func (c *Cluster) heirs(partitioned bool) []segue.NodeID {
-	voters := c.local.VoterIDs()
+func (s *Subsystem) heirs(partitioned bool) []segue.NodeID {
+	voters := s.local.VoterIDs()
 
-	c.local.Machine.View(func(t *ownership.Table) {
-		t = c.local.Located(t)
-		slices.SortStableFunc(voters, func(a, b segue.NodeID) int { return int(t.Overlap(c.local.ID, a) - t.Overlap(c.local.ID, b)) })
+	s.local.Machine.View(func(t *ownership.Table) {
+		t = s.local.Located(t)
+		slices.SortStableFunc(voters, func(a, b segue.NodeID) int { return int(t.Overlap(s.local.ID, a) - t.Overlap(s.local.ID, b)) })
 	})
 
 	return slices.DeleteFunc(voters, func(id segue.NodeID) bool {
-		m := c.local.Member(id)
-		reported := c.live.Profiles.Of(&m)
+		m := s.local.Member(id)
+		reported := s.live.Profiles.Of(&m)
 
-		return id == c.local.ID || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
+		return id == s.local.ID || (!partitioned && (reported.Inc == 0 || reported.Profile.Sick != "" || m.Suspended))
 	})
 }
 
 // lasting returns the heirs that stay, followed by those that are still draining. One that has drained or withdrawn would return the
 // leadership at once, and no leader would last long enough to replace it.
-func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
+func (s *Subsystem) lasting(heirs []segue.NodeID) []segue.NodeID {
 	var staying, draining []segue.NodeID
 
 	for _, id := range heirs {
-		if m := c.local.Member(id); c.live.Profiles.Of(&m).Withdrawn {
+		if m := s.local.Member(id); s.live.Profiles.Of(&m).Withdrawn {
 			continue
 		}
 
-		if !c.isStopping(id) {
+		if !s.isStopping(id) {
 			staying = append(staying, id)
 
 			continue
 		}
 
-		c.local.Machine.View(func(t *ownership.Table) {
+		s.local.Machine.View(func(t *ownership.Table) {
 			if membership.Needed(t, id) {
 				draining = append(draining, id)
 			}
@@ -159,14 +159,14 @@ func (c *Cluster) lasting(heirs []segue.NodeID) []segue.NodeID {
 }
 
 // isStopping reports whether gossip shows that a node was told to stop.
-func (c *Cluster) isStopping(id segue.NodeID) bool {
-	return slices.ContainsFunc(c.local.Gossip.Members(), func(g gossip.Member) bool { return g.Node == id && g.Status == gossip.StatusLeaving })
+func (s *Subsystem) isStopping(id segue.NodeID) bool {
+	return slices.ContainsFunc(s.local.Gossip.Members(), func(g gossip.Member) bool { return g.Node == id && g.Status == gossip.StatusLeaving })
 }
 
 // sickAmongHealthy reports whether this node is sick, while the healthy voters are a majority and can elect without it.
 // It reads the profile anew, because a renewal that waits for a quorum delays the next report.
-func (c *Cluster) sickAmongHealthy() bool {
-	return c.cfg.Profile != nil && c.local.Inc() != 0 && 2*len(c.heirs(false)) > len(c.local.VoterIDs()) && c.live.ReadProfile().Sick != ""
+func (s *Subsystem) sickAmongHealthy() bool {
+	return s.cfg.Profile != nil && s.local.Inc() != 0 && 2*len(s.heirs(false)) > len(s.local.VoterIDs()) && s.live.ReadProfile().Sick != ""
 }
 
 // A sickness measures how long a leader has been sick without interruption.
@@ -187,20 +187,20 @@ func (s *sickness) overdue(sick bool, now time.Time) bool {
 // stepDownIfUnfit ends a leadership that cannot be transferred, if another voter could do better. A leader that cannot
 // connect may still send heartbeats on old connections, which prevent an election. It runs beside the duties, which then wait
 // for commits, and returns when it has stepped down or ctx is done.
-func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
+func (s *Subsystem) stepDownIfUnfit(ctx context.Context, term uint64) {
 	var spell sickness
 
-	sick := func() bool { return spell.overdue(c.sickAmongHealthy(), time.Now()) }
-	unfit := func() bool { return sick() || c.local.Raft.Stranded(term) }
+	sick := func() bool { return spell.overdue(s.sickAmongHealthy(), time.Now()) }
+	unfit := func() bool { return sick() || s.local.Raft.Stranded(term) }
 
 	for clock.Pause(ctx, fitnessEvery) {
 		if !unfit() {
 			continue
 		}
 
-		if c.canBeReplaced(ctx, sick()) && unfit() {
-			c.cfg.Logger.WarnContext(ctx, "this node cannot lead or transfer leadership; stepping down", "sick", sick())
-			c.local.Raft.Resign(term)
+		if s.canBeReplaced(ctx, sick()) && unfit() {
+			s.cfg.Logger.WarnContext(ctx, "this node cannot lead or transfer leadership; stepping down", "sick", sick())
+			s.local.Raft.Resign(term)
 
 			return
 		}
@@ -210,31 +210,31 @@ func (c *Cluster) stepDownIfUnfit(ctx context.Context, term uint64) {
 
 	// Over lossy links, Raft often ends the leadership first. This node would win the next election too: its late messages make
 	// the other voters refuse each other's pre-votes, but not its own.
-	if !c.local.Raft.IsLeader() && c.sickAmongHealthy() {
-		c.local.Raft.Resign(term)
+	if !s.local.Raft.IsLeader() && s.sickAmongHealthy() {
+		s.local.Raft.Resign(term)
 	}
 }
 
 // canBeReplaced reports whether another voter can connect to a quorum without this leader. Unless the leader is sick, it must
 // fail the same test: a fault of all nodes may have just ended.
-func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
+func (s *Subsystem) canBeReplaced(ctx context.Context, sick bool) bool {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 
 	ctx, cancel := context.WithTimeout(ctx, local.DutyTimeout)
 	defer cancel()
 
-	others := slices.DeleteFunc(c.local.VoterIDs(), func(id segue.NodeID) bool { return id == c.local.ID })
+	others := slices.DeleteFunc(s.local.VoterIDs(), func(id segue.NodeID) bool { return id == s.local.ID })
 	answers := make(chan bool, len(others))
 
 	for _, id := range others {
 		asking.Go(func() {
-			a, err := request.OpConnects.Ask(ctx, c.local, id, &struct{}{})
+			a, err := request.OpConnects.Ask(ctx, s.local, id, &struct{}{})
 			answers <- err == nil && a.Quorum
 		})
 	}
 
-	if !sick && c.connects(ctx, c.local.ID) {
+	if !sick && s.connects(ctx, s.local.ID) {
 		return false
 	}
 
@@ -248,31 +248,31 @@ func (c *Cluster) canBeReplaced(ctx context.Context, sick bool) bool {
 }
 
 // serveConnects handles [request.OpConnects].
-func (c *Cluster) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*request.ConnectsBody, error) {
-	return &request.ConnectsBody{Quorum: c.connects(ctx, leader)}, nil
+func (s *Subsystem) serveConnects(ctx context.Context, leader segue.NodeID, _ *struct{}) (*request.ConnectsBody, error) {
+	return &request.ConnectsBody{Quorum: s.connects(ctx, leader)}, nil
 }
 
 // connects reports whether this node reaches a quorum of voters without another one. It does not use [local.Branch.dialRaft], which
 // refuses a peer with a longer log: that peer can win an election with this node's vote.
-func (c *Cluster) connects(ctx context.Context, without segue.NodeID) bool {
-	return c.local.Raft.Connects(ctx, without, func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
-		return c.local.Dial(ctx, id, transport.Raft)
+func (s *Subsystem) connects(ctx context.Context, without segue.NodeID) bool {
+	return s.local.Raft.Connects(ctx, without, func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
+		return s.local.Dial(ctx, id, transport.Raft)
 	})
 }
 
 // handOver transfers leadership to the first of some voters that takes it.
-func (c *Cluster) handOver(ctx context.Context, heirs []segue.NodeID) {
-	ctx, cancel := c.local.WithCommits(ctx, local.DutyTimeout, 1)
+func (s *Subsystem) handOver(ctx context.Context, heirs []segue.NodeID) {
+	ctx, cancel := s.local.WithCommits(ctx, local.DutyTimeout, 1)
 	defer cancel()
 
 	var err error
 
 	for _, id := range heirs {
-		err = c.local.Raft.TransferTo(ctx, id)
+		err = s.local.Raft.TransferTo(ctx, id)
 		if err == nil {
 			return
 		}
 	}
 
-	c.cfg.Logger.WarnContext(ctx, "failed to transfer leadership to another voter", "err", err)
+	s.cfg.Logger.WarnContext(ctx, "failed to transfer leadership to another voter", "err", err)
 }

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"maps"
@@ -19,10 +19,10 @@ type ending struct {
 // owner failed without a mirror, the shard would be unavailable until the owner's disk returned.
 func (w *work) mirrored(t *ownership.Table) func(segue.ShardID) (should, known bool) {
 	return func(id segue.ShardID) (should, known bool) {
-		should, known = w.c.live.Leases.Reports.Mirrored(id)
+		should, known = w.live.Leases.Reports.Mirrored(id)
 
 		if s := t.At(id); !should && !s.AssignedMirror.IsZero() {
-			should = w.c.local.Machine.OwnerStorage(s) == ownership.StorageLocal && w.c.live.Leases.Reports.Count(id) == 0
+			should = w.local.Machine.OwnerStorage(s) == ownership.StorageLocal && w.live.Leases.Reports.Count(id) == 0
 		}
 
 		return should, known
@@ -42,7 +42,7 @@ func (w *work) deferUnmirroring(t *ownership.Table, cmds []ownership.Command) []
 
 		e, wanted := w.endings[end.Session]
 		if !wanted {
-			e.since = w.c.live.Leases.Now()
+			e.since = w.live.Leases.Now()
 		}
 
 		e.look = w.looks
@@ -56,7 +56,7 @@ func (w *work) deferUnmirroring(t *ownership.Table, cmds []ownership.Command) []
 		return slices.ContainsFunc(end.Shards, func(shard segue.ShardID) bool {
 			m := t.Members[t.At(shard).Owner]
 
-			return !w.c.live.Leases.RenewedSince(&m, e.since)
+			return !w.live.Leases.RenewedSince(&m, e.since)
 		})
 	})
 }

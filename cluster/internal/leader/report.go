@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"cmp"
@@ -28,15 +28,15 @@ func (w *work) report(t *ownership.Table) {
 			continue
 		}
 
-		message, log := "rollout progressed", w.c.cfg.Logger.Info
+		message, log := "rollout progressed", w.cfg.Logger.Info
 
 		switch {
 		case ro.Revision > last.Revision:
 			message = "rollout started"
 		case ro.Phase == ownership.Paused:
-			message, log = "rollout needs an operator", w.c.cfg.Logger.Warn
+			message, log = "rollout needs an operator", w.cfg.Logger.Warn
 		case ro.Phase == ownership.Failed:
-			message, log = "rollout ended", w.c.cfg.Logger.Warn
+			message, log = "rollout ended", w.cfg.Logger.Warn
 		case ro.Phase.Ended():
 			message = "rollout ended"
 		}

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ func TestRolloutsAreReported(t *testing.T) {
 
 		return a
 	}})
-	leader := func() *work { return &work{c: &Cluster{cfg: &local.Config{Logger: slog.New(plain)}}} }
+	leader := func() *work { return &work{Subsystem: &Subsystem{cfg: &local.Config{Logger: slog.New(plain)}}} }
 
 	table := ownership.New()
 	w := leader()

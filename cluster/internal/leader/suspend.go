@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"github.com/segue-cluster/segue/cluster/internal/local"
@@ -16,16 +16,16 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 
 		switch {
 		case m.Fenced || !m.Hosting:
-		case w.c.live.Profiles.Of(&m).Withdrawn && (m.Suspended || local.Partnered(t, id)):
+		case w.live.Profiles.Of(&m).Withdrawn && (m.Suspended || local.Partnered(t, id)):
 			cmds = append(cmds, succession.SuspendWithdrawn(t, &m)...)
 		case m.Suspended: // may be this node, suspended by a former leader
-			if w.c.live.Leases.Readmit(&m, w.c.live.Leases.Now()) {
+			if w.live.Leases.Readmit(&m, w.live.Leases.Now()) {
 				cmds = append(cmds, readmit(t, &m))
 			}
-		case id == w.c.local.ID:
-		case w.c.live.Doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
-		case w.c.live.Leases.RevokeToSuspend(&m, w.c.live.Leases.Now()):
-			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
+		case id == w.local.ID:
+		case w.live.Doubts(&m) && t.Profiles[id].Sick == "": // a sick node is silent on purpose
+		case w.live.Leases.RevokeToSuspend(&m, w.live.Leases.Now()):
+			w.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})
 		}
 	}

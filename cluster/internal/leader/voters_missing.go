@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 )
 
 // serveMissing handles [request.OpMissing].
-func (c *Cluster) serveMissing(_ context.Context, _ segue.NodeID, q *request.MissingRequest) (*request.MissingBody, error) {
-	return &request.MissingBody{For: missingFor(c.local.Gossip.Members(), q.Node, time.Now()).Milliseconds()}, nil
+func (s *Subsystem) serveMissing(_ context.Context, _ segue.NodeID, q *request.MissingRequest) (*request.MissingBody, error) {
+	return &request.MissingBody{For: missingFor(s.local.Gossip.Members(), q.Node, time.Now()).Milliseconds()}, nil
 }
 
 // missingFor returns how long ago gossip lost the last run of a node, or 0 if the node is alive or unknown.
@@ -55,7 +55,7 @@ func (v *votersWork) search(ctx context.Context, view *voters.View, voter segue.
 		}
 
 		wg.Go(func() {
-			if a, err := request.OpMissing.Ask(ctx, v.c.local, s.ID, &request.MissingRequest{Node: voter}); err == nil && a.For >= v.c.cfg.FenceAfter.Milliseconds() {
+			if a, err := request.OpMissing.Ask(ctx, v.local, s.ID, &request.MissingRequest{Node: voter}); err == nil && a.For >= v.cfg.FenceAfter.Milliseconds() {
 				missing.Store(true)
 			}
 		})

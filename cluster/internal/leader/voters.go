@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -24,7 +24,7 @@ const (
 
 // votersWork changes the set of voters, one step at a time, while this node leads.
 type votersWork struct {
-	c *Cluster
+	*Subsystem
 
 	progress map[segue.NodeID]voters.Progress
 	verdicts map[segue.NodeID]fitness.Verdict
@@ -34,8 +34,8 @@ type votersWork struct {
 	said     string    // the last reason to wait that was logged
 }
 
-func newVotersWork(c *Cluster) *votersWork {
-	return &votersWork{c: c, changed: time.Now(), advanced: time.Now()}
+func newVotersWork(s *Subsystem) *votersWork {
+	return &votersWork{Subsystem: s, changed: time.Now(), advanced: time.Now()}
 }
 
 // run polls the other nodes and changes the configuration as needed, until ctx is done.
@@ -52,9 +52,9 @@ func (v *votersWork) run(ctx context.Context) {
 		var woken <-chan struct{}
 
 		if !v.missesPolls() {
-			woken = v.c.wakeVoters
+			woken = v.wakeVoters
 
-			if len(v.c.leavers()) > 0 {
+			if len(v.leavers()) > 0 {
 				wait = local.EagerPause(v.advanced, wait)
 			}
 		}
@@ -83,14 +83,14 @@ func (v *votersWork) missesPolls() bool {
 // which calls for frequent polls: if half of them fail, the leader can restore a quorum by removing one, but only
 // until Raft's leader lease expires and it steps down.
 func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok bool) {
-	servers, index, err := v.c.local.Raft.Servers()
+	servers, index, err := v.local.Raft.Servers()
 	if err != nil {
 		return voters.Action{}, false, false
 	}
 
 	view := voters.View{
-		Now: time.Now(), Leader: v.c.local.ID, Term: v.c.local.Raft.Term(), ConfigIndex: index, Commit: v.c.local.Raft.Progress().Commit,
-		Changed: v.changed, Leaving: v.c.leavers(), Verdicts: v.verdicts,
+		Now: time.Now(), Leader: v.local.ID, Term: v.local.Raft.Term(), ConfigIndex: index, Commit: v.local.Raft.Progress().Commit,
+		Changed: v.changed, Leaving: v.leavers(), Verdicts: v.verdicts,
 	}
 
 	even = true
@@ -102,25 +102,25 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 
 	polls := v.poll(ctx, &view, even)
 
-	v.c.live.Judge(func(j *fitness.Judge, t *ownership.Table) { v.verdicts = j.Polled(t, polls, even, time.Now()) })
+	v.live.Judge(func(j *fitness.Judge, t *ownership.Table) { v.verdicts = j.Polled(t, polls, even, time.Now()) })
 
 	view.Now, view.Progress, view.Verdicts = time.Now(), v.progress, v.verdicts
 
-	v.c.local.Machine.View(func(t *ownership.Table) { view.Table = v.c.live.Profiles.Annotate(t.Clone()) })
+	v.local.Machine.View(func(t *ownership.Table) { view.Table = v.live.Profiles.Annotate(t.Clone()) })
 	v.adjustTime(ctx, &view)
 
 	if !view.Table.Formed() {
 		return voters.Action{}, even, false
 	}
 
-	view.Wanted, view.Standbys = voters.Wanted(view.Table, v.c.cfg.GrowVoters), voters.Standbys
-	view.Joining = v.c.admissions.within(local.FenceCommits * v.c.local.DiskAllowance())
+	view.Wanted, view.Standbys = voters.Wanted(view.Table, v.cfg.GrowVoters), voters.Standbys
+	view.Joining = v.admissions.within(local.FenceCommits * v.local.DiskAllowance())
 
 	return v.timing(&view).Next(view), even, true
 }
 
 func (v *votersWork) timing(view *voters.View) voters.Config {
-	return voters.Timing(view, v.c.cfg.Stretch(fitness.PollTrip), v.c.local.DiskAllowance())
+	return voters.Timing(view, v.cfg.Stretch(fitness.PollTrip), v.local.DiskAllowance())
 }
 
 // adjustTime keeps the cluster's time at the median of the wall clocks that the polls have read.
@@ -138,11 +138,11 @@ func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
 		}
 	}
 
-	delete(others, v.c.local.ID)
+	delete(others, v.local.ID)
 
 	// A restarted sole voter would be a majority by itself, although the nodes that wait to join have clocks too.
 	if len(others) < 2 {
-		witnesses, known := v.c.local.ClockWitnesses()
+		witnesses, known := v.local.ClockWitnesses()
 		if !known && len(others) == 0 {
 			return
 		}
@@ -152,9 +152,9 @@ func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
 		}
 	}
 
-	step := v.c.cfg.Time.Lead(slices.Collect(maps.Keys(others)))
+	step := v.cfg.Time.Lead(slices.Collect(maps.Keys(others)))
 	if step.Abs() > clustertime.MaxSkew {
-		v.c.cfg.Logger.WarnContext(ctx, "stepped the cluster's time to match the clocks of most nodes", "step", step)
+		v.cfg.Logger.WarnContext(ctx, "stepped the cluster's time to match the clocks of most nodes", "step", step)
 	}
 }
 
@@ -169,14 +169,14 @@ func (v *votersWork) due(view *voters.View) (ids []segue.NodeID) {
 			v.progress[s.ID] = p
 		}
 
-		if s.ID != v.c.local.ID {
+		if s.ID != v.local.ID {
 			ids = append(ids, s.ID)
 		}
 	}
 
 	v.polls++
 	if v.polls%pollAll != 1 {
-		v.c.local.Machine.View(func(t *ownership.Table) {
+		v.local.Machine.View(func(t *ownership.Table) {
 			view.Table, view.Progress = t, v.progress
 			ids = v.timing(view).Poll(view, pollSpare)
 		})
@@ -194,7 +194,7 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 
 	config, began := v.timing(view), time.Now()
 	answers, polls := map[segue.NodeID]voters.Progress{}, map[segue.NodeID]fitness.Poll{}
-	writes := map[segue.NodeID]int64{v.c.local.ID: v.c.local.Disks.Reported()}
+	writes := map[segue.NodeID]int64{v.local.ID: v.local.Disks.Reported()}
 
 	ctx, cancel := context.WithTimeout(ctx, config.PollTimeout)
 	defer cancel()
@@ -206,13 +206,13 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 			var found fitness.Poll
 
 			// With an even number of voters, nothing may delay the next poll.
-			if v.verdicts[id] == fitness.Unreachable && before.Missed%fitness.MissesPerSearch == 0 && !even && v.c.local.Votes(id) {
+			if v.verdicts[id] == fitness.Unreachable && before.Missed%fitness.MissesPerSearch == 0 && !even && v.local.Votes(id) {
 				found.Gone = v.search(ctx, view, id)
 			}
 
 			p := config.Unanswered(before)
 
-			status, err := v.c.local.StatusOf(ctx, id)
+			status, err := v.local.StatusOf(ctx, id)
 			if err == nil && status.Node == id {
 				contact := time.Duration(status.Contact) * time.Millisecond
 				if status.Contact < 0 {
@@ -222,7 +222,7 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 				p = config.Answered(before, voters.Progress{
 					Heard: time.Now(), Commit: view.Commit, Applied: status.Applied, Contact: contact, Term: status.Term,
 				})
-				found.Late = time.Since(began) > v.c.cfg.Stretch(fitness.PollTrip)
+				found.Late = time.Since(began) > v.cfg.Stretch(fitness.PollTrip)
 			}
 
 			mu.Lock()
@@ -234,12 +234,12 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 
 	wg.Wait()
 	maps.Copy(v.progress, answers)
-	v.c.local.Disks.Polled.Store(&writes)
-	v.c.local.Disks.Slowest.Store(slices.Max(slices.Collect(maps.Values(writes))))
+	v.local.Disks.Polled.Store(&writes)
+	v.local.Disks.Slowest.Store(slices.Max(slices.Collect(maps.Values(writes))))
 
 	for id, progress := range v.progress {
 		p := polls[id]
-		p.Missed, p.Silent = progress.Missed, v.c.live.Leases.SinceRenewal(new(v.c.local.Member(id)), v.c.live.Leases.Now())
+		p.Missed, p.Silent = progress.Missed, v.live.Leases.SinceRenewal(new(v.local.Member(id)), v.live.Leases.Now())
 
 		if asked, leaves := view.Leaving[id]; leaves {
 			p.Silent = min(p.Silent, time.Since(asked))
@@ -253,7 +253,7 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 
 // act carries out one action.
 func (v *votersWork) act(ctx context.Context, a voters.Action) {
-	log := v.c.cfg.Logger.With("action", a.Kind.String(), "node", a.Node, "because", a.Reason)
+	log := v.cfg.Logger.With("action", a.Kind.String(), "node", a.Node, "because", a.Reason)
 
 	if a.Idle() {
 		if a.Reason != v.said {
@@ -268,7 +268,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 		ctx = context.WithoutCancel(ctx) // the transfer itself cancels ctx, before the new leader is known
 	}
 
-	ctx, cancel := v.c.local.WithCommits(ctx, actTimeout, 2)
+	ctx, cancel := v.local.WithCommits(ctx, actTimeout, 2)
 	defer cancel()
 
 	var err error
@@ -277,13 +277,13 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	case voters.None, voters.Wait:
 		return
 	case voters.AddNonvoter:
-		err = v.c.local.Raft.AddNonvoter(ctx, a.Node)
+		err = v.local.Raft.AddNonvoter(ctx, a.Node)
 	case voters.Promote:
-		err = v.c.local.Raft.Promote(ctx, a.Node)
+		err = v.local.Raft.Promote(ctx, a.Node)
 	case voters.Transfer:
-		err = v.c.local.Raft.TransferTo(ctx, a.Node)
+		err = v.local.Raft.TransferTo(ctx, a.Node)
 	case voters.Remove:
-		err = v.c.local.Raft.Remove(ctx, a.Node)
+		err = v.local.Raft.Remove(ctx, a.Node)
 	}
 
 	v.changed = time.Now()

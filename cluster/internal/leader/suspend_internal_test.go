@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"errors"
@@ -22,7 +22,7 @@ func TestLeaderResumesItself(t *testing.T) {
 	l := &liveness.Leases{Grantor: lease.NewGrantor(5 * time.Second), Now: func() int64 { return 1 }}
 	l.Lead(l.Now())
 
-	w := &work{c: &Cluster{local: &local.Node{ID: m.Node}, live: &liveness.Subsystem{Leases: l}}}
+	w := &work{Subsystem: &Subsystem{local: &local.Node{ID: m.Node}, live: &liveness.Subsystem{Leases: l}}}
 	if got := w.suspend(table); len(got) != 0 {
 		t.Errorf("suspend() before the leader asks itself for a lease = %v, want nothing", got)
 	}

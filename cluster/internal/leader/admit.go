@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"cmp"
@@ -17,51 +17,51 @@ import (
 )
 
 // serveJoin handles [request.OpJoin] on the leader.
-func (c *Cluster) serveJoin(ctx context.Context, from segue.NodeID, req *ownership.Join) (*segue.Incarnation, error) {
+func (s *Subsystem) serveJoin(ctx context.Context, from segue.NodeID, req *ownership.Join) (*segue.Incarnation, error) {
 	if err := request.CheckSender(from, req.Node); err != nil {
 		return nil, err
 	}
 
-	return c.admit(ctx, *req)
+	return s.admit(ctx, *req)
 }
 
 // admit makes a node a member, and returns its incarnation.
-func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
-	if !c.local.Raft.IsLeader() {
+func (s *Subsystem) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
+	if !s.local.Raft.IsLeader() {
 		return nil, segue.ErrNoLeader
 	}
 
-	if err := c.whyUnformed(); err != nil {
+	if err := s.whyUnformed(); err != nil {
 		return nil, err
 	}
 
-	if err := cmp.Or(c.mayJoin(&req), c.awaitOlderMembers()); err != nil {
+	if err := cmp.Or(s.mayJoin(&req), s.awaitOlderMembers()); err != nil {
 		return nil, err
 	}
 
-	if err := c.twin(req); err != nil {
+	if err := s.twin(req); err != nil {
 		return nil, err
 	}
 
-	if c.local.Branch.Excludes(req.Start) {
+	if s.local.Branch.Excludes(req.Start) {
 		return nil, fmt.Errorf("the Raft log of %s has diverged from the leader's: %w", req.Name, segue.ErrRetry)
 	}
 
-	if err := c.prepareJoin(ctx, &req); err != nil {
+	if err := s.prepareJoin(ctx, &req); err != nil {
 		return nil, err
 	}
 
-	if err := c.nameTaken(ctx, req); err != nil {
+	if err := s.nameTaken(ctx, req); err != nil {
 		return nil, err
 	}
 
-	c.admissions.begin(req.Node)
+	s.admissions.begin(req.Node)
 
-	if err := c.addToRaft(ctx, req.Node); err != nil {
+	if err := s.addToRaft(ctx, req.Node); err != nil {
 		return nil, fmt.Errorf("add to raft: %w", err)
 	}
 
-	r, err := c.local.Propose(ctx, req)
+	r, err := s.local.Propose(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -103,13 +103,13 @@ func (a *admissions) within(span time.Duration) map[segue.NodeID]bool {
 
 // mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft's configuration,
 // because some refused nodes keep retrying, and each attempt would add them again.
-func (c *Cluster) mayJoin(req *ownership.Join) error {
+func (s *Subsystem) mayJoin(req *ownership.Join) error {
 	var (
 		refusal ownership.Refusal
 		level   uint32
 	)
 
-	c.local.Machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
+	s.local.Machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
 
 	switch refusal { //nolint:exhaustive // RefusedError explains the other refusals
 	case ownership.Done:
@@ -126,20 +126,20 @@ func (c *Cluster) mayJoin(req *ownership.Join) error {
 
 // nameTaken refuses a node whose name belongs to another member that is not fenced. The refusal is permanent only
 // if that member responds under the name.
-func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
-	holder := c.nameHolder(&req)
+func (s *Subsystem) nameTaken(ctx context.Context, req ownership.Join) error {
+	holder := s.nameHolder(&req)
 	if holder.Node.IsZero() {
 		return nil
 	}
 
-	s, err := c.local.StatusOf(ctx, holder.Node)
-	if err == nil && s.Name != req.Name {
+	status, err := s.local.StatusOf(ctx, holder.Node)
+	if err == nil && status.Name != req.Name {
 		return fmt.Errorf("node %s, formerly named %s, is now named %s and has not joined yet; "+
 			"check whether data directories were swapped: %w",
-			holder.Node, req.Name, s.Name, segue.ErrRetry)
+			holder.Node, req.Name, status.Name, segue.ErrRetry)
 	}
 
-	if err == nil && s.Node == holder.Node {
+	if err == nil && status.Node == holder.Node {
 		return fmt.Errorf("node %s at %s is also named %s; give this node another name, for example one that includes its port: %w",
 			holder.Node, holder.Addrs.Gossip, req.Name, segue.ErrDuplicateName)
 	}
@@ -149,8 +149,8 @@ func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
 }
 
 // nameHolder returns another member that has the name that req asks for and is not fenced, or the zero Member.
-func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
-	c.local.Machine.View(func(t *ownership.Table) {
+func (s *Subsystem) nameHolder(req *ownership.Join) (holder ownership.Member) {
+	s.local.Machine.View(func(t *ownership.Table) {
 		for _, m := range t.Members {
 			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
 				holder = m
@@ -162,38 +162,38 @@ func (c *Cluster) nameHolder(req *ownership.Join) (holder ownership.Member) {
 }
 
 // serveClaim handles [request.OpClaim] on the leader.
-func (c *Cluster) serveClaim(ctx context.Context, _ segue.NodeID, q *request.ClaimBody) (*string, error) {
-	if !c.live.LeadsWithLog() { // a table that lacks entries would show a name as free
+func (s *Subsystem) serveClaim(ctx context.Context, _ segue.NodeID, q *request.ClaimBody) (*string, error) {
+	if !s.live.LeadsWithLog() { // a table that lacks entries would show a name as free
 		return nil, segue.ErrNoLeader
 	}
 
 	needsFormer := false
 
-	c.local.Machine.View(func(t *ownership.Table) {
+	s.local.Machine.View(func(t *ownership.Table) {
 		needsFormer = q.Storage == ownership.StorageShared && !q.Read && builds.NeedsFormer(t)
 	})
 
-	if err := c.whyUnformed(); err != nil || needsFormer {
+	if err := s.whyUnformed(); err != nil || needsFormer {
 		return new(""), err
 	}
 
-	release, err := c.local.RecordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
+	release, err := s.local.RecordBuild(ctx, q.Claim, builds.View{Storage: q.Storage, Former: q.Former})
 
 	return &release, err
 }
 
 // addToRaft adds a joining node to the configuration, unless it will be an observer.
-func (c *Cluster) addToRaft(ctx context.Context, node segue.NodeID) error {
-	if c.local.InRaft(node) {
+func (s *Subsystem) addToRaft(ctx context.Context, node segue.NodeID) error {
+	if s.local.InRaft(node) {
 		return nil // saves a barrier; if the node's removal is in flight, it is added again as a member
 	}
 
-	return c.local.Raft.AddStandby(ctx, node, voters.Standbys)
+	return s.local.Raft.AddStandby(ctx, node, voters.Standbys)
 }
 
 // olderMembers returns the members that [local.Node.OlderPeers] shows to be running.
-func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) {
-	for _, peer := range c.local.OlderPeers() {
+func (s *Subsystem) olderMembers(t *ownership.Table) (members []ownership.Member) {
+	for _, peer := range s.local.OlderPeers() {
 		if m := t.Members[peer.Node]; m.Start == peer.Start && !m.Fenced {
 			members = append(members, m)
 		}
@@ -204,21 +204,21 @@ func (c *Cluster) olderMembers(t *ownership.Table) (members []ownership.Member) 
 
 // hearOlderMembers keeps the leader from fencing an older host that still runs, because its memory may hold the only copy of a
 // shard. The host cannot renew its lease here, so it is suspended as in a partition, and gets no further shards or mirrors.
-func (c *Cluster) hearOlderMembers(t *ownership.Table) {
-	for _, m := range c.olderMembers(t) {
+func (s *Subsystem) hearOlderMembers(t *ownership.Table) {
+	for _, m := range s.olderMembers(t) {
 		if m.Hosting { // Hear counts only from the revocation on, and the fence may be due at the same time
-			c.live.Leases.RevokeToSuspend(&m, c.cfg.Clock())
+			s.live.Leases.RevokeToSuspend(&m, s.cfg.Clock())
 		}
 
-		c.live.Leases.Hear(&m, 0, c.cfg.Clock())
+		s.live.Leases.Hear(&m, 0, s.cfg.Clock())
 	}
 }
 
 // awaitOlderMembers refuses to admit a node while an older member runs. The node could not reach that member's shards, and
 // by turning ready would let an orchestrator stop it. It runs on the leader.
-func (c *Cluster) awaitOlderMembers() (wait error) {
-	c.local.Machine.View(func(t *ownership.Table) {
-		if older := c.olderMembers(t); len(older) > 0 {
+func (s *Subsystem) awaitOlderMembers() (wait error) {
+	s.local.Machine.View(func(t *ownership.Table) {
+		if older := s.olderMembers(t); len(older) > 0 {
 			wait = fmt.Errorf("%w: %w", local.OlderError(older[0].Name), segue.ErrRetry)
 		}
 	})

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestMirrorOutlivesItsOwner(t *testing.T) {
 	l := &liveness.Leases{Grantor: lease.NewGrantor(5 * time.Second), Now: func() int64 { return now }}
 	l.Lead(now)
 
-	w := &work{c: &Cluster{live: &liveness.Subsystem{Leases: l}}}
+	w := &work{Subsystem: &Subsystem{live: &liveness.Subsystem{Leases: l}}}
 	look := func(what string, wanted, want bool) {
 		t.Helper()
 

@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"context"
@@ -32,8 +32,8 @@ type ServerView struct {
 
 // Servers asks every node in the Raft configuration for its progress, waiting up to a second.
 // It works without a leader.
-func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
-	servers, _, err := c.local.Raft.Servers()
+func (s *Subsystem) Servers(ctx context.Context) ([]ServerView, error) {
+	servers, _, err := s.local.Raft.Servers()
 	if err != nil {
 		return nil, fmt.Errorf("servers: %w", err)
 	}
@@ -45,11 +45,11 @@ func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
 
 	var wg sync.WaitGroup
 
-	for i, s := range servers {
-		views[i] = ServerView{ID: s.ID, Voter: s.Voter}
+	for i, server := range servers {
+		views[i] = ServerView{ID: server.ID, Voter: server.Voter}
 
 		wg.Go(func() {
-			if status, err := c.local.StatusOf(ctx, s.ID); err == nil && status.Node == s.ID {
+			if status, err := s.local.StatusOf(ctx, server.ID); err == nil && status.Node == server.ID {
 				v := &views[i]
 				v.Answers = true
 				v.Applied = status.Applied
@@ -65,27 +65,27 @@ func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
 }
 
 // Wanted returns the target number of voters.
-func (c *Cluster) Wanted() (n int) {
-	c.local.Machine.View(func(t *ownership.Table) { n = voters.Wanted(t, c.cfg.GrowVoters) })
+func (s *Subsystem) Wanted() (n int) {
+	s.local.Machine.View(func(t *ownership.Table) { n = voters.Wanted(t, s.cfg.GrowVoters) })
 
 	return n
 }
 
 // TransferLeader transfers leadership to a voter, or to any other voter if to is zero. It
 // returns when this node sees the new leader. A nonvoter is refused with [segue.ErrRefused].
-func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
-	before, led := c.local.Raft.Leader()
+func (s *Subsystem) TransferLeader(ctx context.Context, to segue.NodeID) error {
+	before, led := s.local.Raft.Leader()
 	if !led {
 		return segue.ErrNoLeader
 	}
 
-	if err := request.OpTransfer.Tell(ctx, c.local, before, &request.NodeBody{Node: to}); err != nil {
+	if err := request.OpTransfer.Tell(ctx, s.local, before, &request.NodeBody{Node: to}); err != nil {
 		return fmt.Errorf("transfer leadership: %w", err)
 	}
 
 	for {
-		changed := c.local.Raft.LeaderChanged()
-		if now, led := c.local.Raft.Leader(); led && (now == to || (to.IsZero() && now != before)) {
+		changed := s.local.Raft.LeaderChanged()
+		if now, led := s.local.Raft.Leader(); led && (now == to || (to.IsZero() && now != before)) {
 			return nil
 		}
 
@@ -97,18 +97,18 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 	}
 }
 
-// transfer handles [Cluster.TransferLeader] on the leader.
-func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.NodeBody) error {
+// transfer handles [Subsystem.TransferLeader] on the leader.
+func (s *Subsystem) transfer(ctx context.Context, _ segue.NodeID, to *request.NodeBody) error {
 	if !to.Node.IsZero() {
-		return c.local.Raft.TransferTo(ctx, to.Node)
+		return s.local.Raft.TransferTo(ctx, to.Node)
 	}
 
-	servers, err := c.Servers(ctx)
+	servers, err := s.Servers(ctx)
 	if err != nil {
 		return err
 	}
 
-	successors := slices.DeleteFunc(servers, func(s ServerView) bool { return !s.Voter || !s.Answers || s.ID == c.local.ID })
+	successors := slices.DeleteFunc(servers, func(server ServerView) bool { return !server.Voter || !server.Answers || server.ID == s.local.ID })
 	if len(successors) == 0 {
 		return fmt.Errorf("no other voter is reachable: %w", segue.ErrRefused)
 	}
@@ -117,8 +117,8 @@ func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.Node
 
 	// Retry while the successor lacks the latest entries.
 	for {
-		err := c.local.Raft.TransferTo(ctx, best.ID)
-		if !errors.Is(err, segue.ErrRetry) || !c.local.Raft.IsLeader() || !clock.Pause(ctx, local.RetryPause) {
+		err := s.local.Raft.TransferTo(ctx, best.ID)
+		if !errors.Is(err, segue.ErrRetry) || !s.local.Raft.IsLeader() || !clock.Pause(ctx, local.RetryPause) {
 			return err
 		}
 	}
@@ -127,19 +127,19 @@ func (c *Cluster) transfer(ctx context.Context, _ segue.NodeID, to *request.Node
 // RemoveServer removes a fenced node from the Raft configuration, where it otherwise keeps its
 // vote in case it returns with its log. A member that is not fenced is refused with
 // [segue.ErrRefused].
-func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
+func (s *Subsystem) RemoveServer(ctx context.Context, node segue.NodeID) error {
 	for {
 		gone := false
 
 		err := error(segue.ErrNoLeader)
-		if leader, led := c.local.Raft.Leader(); led {
-			gone, err = request.OpRemove.Ask(ctx, c.local, leader, &request.NodeBody{Node: node})
+		if leader, led := s.local.Raft.Leader(); led {
+			gone, err = request.OpRemove.Ask(ctx, s.local, leader, &request.NodeBody{Node: node})
 		}
 
 		switch {
 		case err != nil && !errors.Is(err, segue.ErrNoLeader) && !errors.Is(err, segue.ErrRetry):
 			return fmt.Errorf("remove node %s: %w", node, err)
-		case err == nil && gone && !c.local.InRaft(node):
+		case err == nil && gone && !s.local.InRaft(node):
 			return nil
 		}
 
@@ -149,10 +149,10 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 	}
 }
 
-// remove handles [Cluster.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
+// remove handles [Subsystem.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
 // out of Raft's configuration yet.
-func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*bool, error) {
-	if !c.live.LeadsWithLog() {
+func (s *Subsystem) remove(_ context.Context, _ segue.NodeID, b *request.NodeBody) (*bool, error) {
+	if !s.live.LeadsWithLog() {
 		return nil, segue.ErrNoLeader
 	}
 
@@ -161,19 +161,19 @@ func (c *Cluster) remove(_ context.Context, _ segue.NodeID, b *request.NodeBody)
 		known bool
 	)
 
-	c.local.Machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
+	s.local.Machine.View(func(t *ownership.Table) { m, known = t.Members[b.Node] })
 
 	if known && !m.Fenced {
 		return nil, fmt.Errorf("%s is an active member: stop it, and it leaves automatically: %w", m.Name, segue.ErrRefused)
 	}
 
-	gone := !c.local.InRaft(b.Node)
+	gone := !s.local.InRaft(b.Node)
 
-	c.leaveMu.Lock()
-	defer c.leaveMu.Unlock()
+	s.leaveMu.Lock()
+	defer s.leaveMu.Unlock()
 
-	if _, asked := c.leaving[b.Node]; !asked && !gone {
-		c.leaving[b.Node] = time.Now()
+	if _, asked := s.leaving[b.Node]; !asked && !gone {
+		s.leaving[b.Node] = time.Now()
 	}
 
 	return &gone, nil

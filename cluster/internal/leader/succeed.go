@@ -1,4 +1,4 @@
-package cluster
+package leader
 
 import (
 	"slices"
@@ -35,11 +35,11 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 	shards, expired := w.observeOrphans(t), map[segue.NodeID]string{}
 
 	for id, m := range t.Members {
-		if m.Fenced || id == w.c.local.ID {
+		if m.Fenced || id == w.local.ID {
 			continue
 		}
 
-		if reason, ok := w.c.live.Leases.RevokeToFence(&m, w.c.cfg.FenceAfter, w.c.live.Leases.Now()); ok {
+		if reason, ok := w.live.Leases.RevokeToFence(&m, w.cfg.FenceAfter, w.live.Leases.Now()); ok {
 			expired[id] = reason
 		}
 	}
@@ -48,15 +48,15 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 		return succession.Decision{}
 	}
 
-	ev := w.c.live.Evidence(t)
+	ev := w.live.Evidence(t)
 	ev.Shards = shards
 
 	for id, m := range t.Members {
-		if id == w.c.local.ID || w.c.cfg.NoEarlyFence || !succession.FencesEarly(t, ev, &m) {
+		if id == w.local.ID || w.cfg.NoEarlyFence || !succession.FencesEarly(t, ev, &m) {
 			continue
 		}
 
-		if reason, ok := w.c.live.Leases.RevokeToFence(&m, w.c.cfg.Lease, w.c.live.Leases.Now()); ok {
+		if reason, ok := w.live.Leases.RevokeToFence(&m, w.cfg.Lease, w.live.Leases.Now()); ok {
 			expired[id] = reason + "; its state is in the shared store"
 		}
 	}
@@ -76,7 +76,7 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 // note records the members whose shards d reserves for their return, and logs the decision.
 func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.Decision) {
 	for _, id := range d.Reserved {
-		w.c.live.Absences.Update(t, id, func(a *liveness.Absence) { a.Reserved = true })
+		w.live.Absences.Update(t, id, func(a *liveness.Absence) { a.Reserved = true })
 	}
 
 	// A stopping leader records that it is about to fence a member that may still be running. It does so before
@@ -85,7 +85,7 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 	for id, known := range ev.Members {
 		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned || t.Members[id].Fenced
 		if known.Expired != "" && !ended {
-			w.c.local.Stop.Apply(stopstate.CutOff)
+			w.local.Stop.Apply(stopstate.CutOff)
 		}
 	}
 
@@ -96,9 +96,9 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 		}
 
 		if m := t.Members[fence.Node]; slices.Contains(d.Reserved, m.Node) {
-			w.c.logReservation(&m, fence.Reason)
+			w.logReservation(&m, fence.Reason)
 		} else {
-			w.c.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", fence.Reason)
+			w.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", fence.Reason)
 		}
 	}
 
@@ -108,14 +108,14 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 
 	if s := t.At(d.Blocked[0]); w.blocked != s.Session.ID {
 		w.blocked = s.Session.ID
-		w.c.cfg.Logger.Warn("an open handoff keeps a durable shard from returning to its owner; restart the target",
+		w.cfg.Logger.Warn("an open handoff keeps a durable shard from returning to its owner; restart the target",
 			"shard", d.Blocked[0], "target", t.Members[s.Session.To].Name)
 	}
 }
 
 // observeOrphans returns the evidence about the shards whose owner may not serve.
 func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.Shard {
-	shards, leases := map[segue.ShardID]succession.Shard{}, w.c.live.Leases
+	shards, leases := map[segue.ShardID]succession.Shard{}, w.live.Leases
 
 	for id, s := range t.All() {
 		if s.Owner.IsZero() || t.Serves(s.Owner, s.OwnerInc) {
@@ -123,7 +123,7 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 		}
 
 		o, mirror := w.orphans[id], t.Members[s.AssignedMirror]
-		former := w.c.local.Machine.FormerMirror(id)
+		former := w.local.Machine.FormerMirror(id)
 
 		if ended := !t.Live(s.Owner, s.OwnerInc); o.epoch != s.Epoch || o.ended != ended || o.former != former.Inc {
 			o = orphanWatch{epoch: s.Epoch, ended: ended, since: time.Now(), former: former.Inc}
@@ -139,7 +139,7 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 		}
 
 		known := succession.Shard{
-			Storage: w.c.local.Machine.OwnerStorage(s), Processes: leases.Reports.Count(id), Unused: w.c.local.Machine.Usage(id).Unused,
+			Storage: w.local.Machine.OwnerStorage(s), Processes: leases.Reports.Count(id), Unused: w.local.Machine.Usage(id).Unused,
 			Orphaned: time.Since(o.since), ProfileFresh: o.renewals >= freshAfter,
 		}
 
