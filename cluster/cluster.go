@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/segue-cluster/segue/cluster/internal/joinleave"
 	"github.com/segue-cluster/segue/cluster/internal/leader"
 	"github.com/segue-cluster/segue/cluster/internal/liveness"
 	"github.com/segue-cluster/segue/cluster/internal/local"
@@ -16,11 +17,13 @@ import (
 
 // A [Cluster] has the methods of the three upper subsystems, which nothing else imports.
 type (
+	joining = joinleave.Subsystem
 	leading = leader.Subsystem
 )
 
 // A Cluster is one node's control plane. It is safe for concurrent use.
 type Cluster struct {
+	*joining
 	*leading
 
 	// Peers carries requests to other nodes.
@@ -30,11 +33,15 @@ type Cluster struct {
 	local *local.Node
 	live  *liveness.Subsystem
 
-	joiner *joiner
-
 	cookieMu sync.Mutex // held while the keys are changed
 
 }
+
+// ErrNobody is returned by Leave when no node can take this node's shards, so that leaving would lose them.
+var ErrNobody = joinleave.ErrNobody
+
+// A RebuiltError ends a node whose build is another release than its name says.
+type RebuiltError = joinleave.RebuiltError
 
 // New binds the ports and opens the data directory. It starts nothing. The caller must run or
 // close the result.
@@ -52,7 +59,7 @@ func New(cfg local.Config) (*Cluster, error) {
 
 	c := &Cluster{Peers: n.Peers, cfg: &cfg, local: n, live: liveness.New(&cfg, n)}
 	c.leading = leader.New(c.cfg, n, c.live)
-	c.joiner = newJoiner(c)
+	c.joining = joinleave.New(c.cfg, n, c.live)
 	c.handleRequests()
 
 	return c, nil
@@ -62,7 +69,7 @@ func New(cfg local.Config) (*Cluster, error) {
 func (c *Cluster) Close() error { return c.local.Close() }
 
 // Run participates in the cluster until ctx is done, and returns after its goroutines have
-// exited. It does not hand off shards: call [Cluster.Leave] first. It may be called only once.
+// exited. It does not hand off shards: call [joinleave.Subsystem.Leave] first. It may be called only once.
 func (c *Cluster) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -103,11 +110,9 @@ func (c *Cluster) Run(ctx context.Context) error {
 
 	run(&lower, base, "gossip", c.local.Gossip.Run)
 	run(&lower, base, "raft", c.local.Raft.Run)
-	run(&upper, ctx, "join", c.joiner.enter)
-	run(&upper, ctx, "observer", forever(c.observe))
+	run(&upper, ctx, "join", c.joining.Run)
 	run(&upper, ctx, "updates", forever(c.local.Run))
 	run(&upper, ctx, "leader", forever(c.leading.Run))
-	run(&upper, ctx, "predecessor", forever(c.certifyPredecessor))
 	run(&upper, ctx, "conditions", forever(c.watchConditions))
 	run(&upper, ctx, "branches", forever(c.watchBranches))
 	run(&upper, ctx, "liveness", forever(c.live.Run))
@@ -146,9 +151,6 @@ func (c *Cluster) closed(errs chan error) error {
 func (c *Cluster) handleRequests() {
 	request.OpAsk.Handle(c.local.Mux, c.asked)
 	request.OpCookie.Handle(c.local.Mux, c.changeCookie)
-	request.OpPromise.Handle(c.local.Mux, c.joiner.askedPromise)
 	request.OpRecover.Handle(c.local.Mux, c.serveRecovery)
-	request.OpPull.Handle(c.local.Mux, c.relayLog)
-	request.OpPredecessor.Handle(c.local.Mux, c.predecessorOf)
 	request.OpRewound.Handle(c.local.Mux, c.recordRewind)
 }

@@ -1,6 +1,8 @@
 package cluster
 
-import "github.com/segue-cluster/segue/cluster/internal/local"
+import (
+	"github.com/segue-cluster/segue/cluster/internal/local"
+)
 
 // Config configures a [Cluster]. See [local.Config] for its fields.
 type Config = local.Config
@@ -14,7 +16,7 @@ const (
 	DefaultShards       = local.DefaultShards
 )
 
-// ErrOlderVersion is part of [Cluster.Waiting] while a node of an older version of Segue runs.
+// ErrOlderVersion is part of [joinleave.Subsystem.Waiting] while a node of an older version of Segue runs.
 const ErrOlderVersion = local.ErrOlderVersion
 
 // Electable reports whether n is a valid number of voters.

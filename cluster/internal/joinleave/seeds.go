@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -96,14 +96,14 @@ func (j *joiner) mayForm() error {
 // SeeksQuorum reports whether this node is waiting for enough peers to form a new cluster or to restart its
 // existing cluster, and has found no running cluster through its seeds. A failed lookup,
 // or a seed that closes the connection, may hide one.
-func (c *Cluster) SeeksQuorum() bool { return c.joiner.seeksQuorum() }
+func (s *Subsystem) SeeksQuorum() bool { return s.joiner.seeksQuorum() }
 
 func (j *joiner) seeksQuorum() bool {
-	if j.c.local.Joined() || j.gossip.LookupFails() || len(j.seedsToProbe()) > 0 {
+	if j.local.Joined() || j.gossip.LookupFails() || len(j.seedsToProbe()) > 0 {
 		return false
 	}
 
-	if !j.c.local.Remembered.Formed() { // Raft state does not prove membership: a new node receives the log before it joins
+	if !j.local.Remembered.Formed() { // Raft state does not prove membership: a new node receives the log before it joins
 		return j.cfg.Expect > 0 && j.mayForm() == nil
 	}
 

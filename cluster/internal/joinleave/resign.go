@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -16,31 +16,31 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/rights"
 )
 
-// resignTimeout bounds [Cluster.Resign]. It exceeds the time for which a leaving voter
+// resignTimeout bounds [Subsystem.Resign]. It exceeds the time for which a leaving voter
 // waits for its replacement to catch up.
 const resignTimeout = 12 * time.Second
 
 // Remaining counts the other members that are not known to be stopping or draining, and
 // those of them that host processes. Unreachable members count until they are fenced. Hosts that [local.Config].Heirs
 // excludes do not count.
-func (c *Cluster) Remaining() (members, hosts int) {
+func (s *Subsystem) Remaining() (members, hosts int) {
 	stopping := map[uint64]bool{}
-	for _, g := range c.local.Gossip.Members() {
+	for _, g := range s.local.Gossip.Members() {
 		stopping[g.Start] = g.Meta.Flags.Has(gossip.FlagStopping)
 	}
 
-	c.viewLatest(func(t *ownership.Table) {
+	s.viewLatest(func(t *ownership.Table) {
 		record := rights.Read(t)
 
 		for id, m := range t.Members {
-			if id == c.local.ID || m.Fenced || m.Draining || stopping[m.Start] {
+			if id == s.local.ID || m.Fenced || m.Draining || stopping[m.Start] {
 				continue
 			}
 
-			heir := c.cfg.Heirs == nil || record.Of(&m).Heir >= c.cfg.Heirs() || m.Release == c.cfg.Name.Release
+			heir := s.cfg.Heirs == nil || record.Of(&m).Heir >= s.cfg.Heirs() || m.Release == s.cfg.Name.Release
 
 			// If this node's disk keeps the state, its restart must not depend on the votes of nodes that may be deleted.
-			if heir || c.cfg.Storage == ownership.StorageShared {
+			if heir || s.cfg.Storage == ownership.StorageShared {
 				members++
 			}
 
@@ -58,47 +58,47 @@ func (c *Cluster) Remaining() (members, hosts int) {
 // with this node partitioned from them.
 //
 // A sole voter commits a promotion alone. A nonvoter that failed to resign may therefore have a vote and not know it.
-func (c *Cluster) StrandsMembers() bool {
-	servers, _, err := c.local.Raft.Servers()
+func (s *Subsystem) StrandsMembers() bool {
+	servers, _, err := s.local.Raft.Servers()
 	voters, others := 0, 0
 
-	for _, s := range servers {
-		if s.Voter {
+	for _, server := range servers {
+		if server.Voter {
 			voters++
 		}
 
-		if s.Voter && s.ID != c.local.ID && !c.local.Member(s.ID).Fenced {
+		if server.Voter && server.ID != s.local.ID && !s.local.Member(server.ID).Fenced {
 			others++
 		}
 	}
 
-	members, _ := c.Remaining()
-	stop := c.local.Stop.Load() // after the count, because a cut-off is recorded before its fence
+	members, _ := s.Remaining()
+	stop := s.local.Stop.Load() // after the count, because a cut-off is recorded before its fence
 
-	needed := others <= voters/2 && c.local.Votes(c.local.ID) && !stop.VoteReleased()
-	mayBeNeeded := voters == 1 && c.local.InRaft(c.local.ID) && stop.ResignFailed()
+	needed := others <= voters/2 && s.local.Votes(s.local.ID) && !stop.VoteReleased()
+	mayBeNeeded := voters == 1 && s.local.InRaft(s.local.ID) && stop.ResignFailed()
 
 	return err == nil && (needed || mayBeNeeded) && (members > 0 || stop.CutOff())
 }
 
-// Resign ends a stop for which [Cluster.Leave] failed. It passes this node's vote on, and
+// Resign ends a stop for which [Subsystem.Leave] failed. It passes this node's vote on, and
 // tells the leader to reserve the node's shards if [Cluster.Returns] was called, or else
 // to reassign them. The node must have stopped serving. If no member remains, or it has
 // not rejoined, it keeps its vote for its next start.
-func (c *Cluster) Resign(ctx context.Context) error {
-	c.local.Stop.Apply(stopstate.Resign)
+func (s *Subsystem) Resign(ctx context.Context) error {
+	s.local.Stop.Apply(stopstate.Resign)
 
-	ctx, cancel := c.local.WithCommits(ctx, resignTimeout, 2*ownership.MaxVoters) // all voters may need a replacement
+	ctx, cancel := s.local.WithCommits(ctx, resignTimeout, 2*ownership.MaxVoters) // all voters may need a replacement
 	defer cancel()
 
 	for led := time.Now(); ; {
-		if members, _ := c.Remaining(); members == 0 || !c.local.Joined() {
+		if members, _ := s.Remaining(); members == 0 || !s.local.Joined() {
 			return nil
 		}
 
-		leader, err := c.local.FindLeader(ctx)
+		leader, err := s.local.FindLeader(ctx)
 		if err == nil {
-			err = c.resignTo(ctx, leader)
+			err = s.resignTo(ctx, leader)
 			led = time.Now() // the request may have waited for several commits
 		}
 
@@ -106,39 +106,39 @@ func (c *Cluster) Resign(ctx context.Context) error {
 			return nil
 		}
 
-		if time.Since(led) > c.local.ElectionLimit() || !clock.Pause(ctx, leaveEvery) {
-			c.local.Stop.Apply(stopstate.ResignFailed)
+		if time.Since(led) > s.local.ElectionLimit() || !clock.Pause(ctx, leaveEvery) {
+			s.local.Stop.Apply(stopstate.ResignFailed)
 
 			return fmt.Errorf("resign: %w", err)
 		}
 	}
 }
 
-func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
-	ctx, cancel := c.local.WithCommits(ctx, local.AskTimeout, local.FenceCommits)
+func (s *Subsystem) resignTo(ctx context.Context, leader segue.NodeID) error {
+	ctx, cancel := s.local.WithCommits(ctx, local.AskTimeout, local.FenceCommits)
 	defer cancel()
 
-	self := &request.NodeBody{Node: c.local.ID, Inc: c.local.Inc(), Start: c.local.Start}
+	self := &request.NodeBody{Node: s.local.ID, Inc: s.local.Inc(), Start: s.local.Start}
 
-	switch r, err := request.OpResign.Ask(ctx, c.local, leader, self); {
+	switch r, err := request.OpResign.Ask(ctx, s.local, leader, self); {
 	case err != nil:
 		return err
 	case !r.Gone:
 		return errors.New(r.Why)
 	default:
-		c.local.Stop.Apply(stopstate.VoteReleased)
+		s.local.Stop.Apply(stopstate.VoteReleased)
 	}
 
 	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a
 	// loss. A suspended node gets no lease.
-	err := request.OpRenew.Tell(ctx, c.local, leader, c.live.Renewal(ctx))
-	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !c.local.Stop.Load().Withdrawn()) {
+	err := request.OpRenew.Tell(ctx, s.local, leader, s.live.Renewal(ctx))
+	if err != nil && !errors.Is(err, segue.ErrFenced) && (!errors.Is(err, segue.ErrRetry) || !s.local.Stop.Load().Withdrawn()) {
 		return err
 	}
 
-	if c.local.Stop.Load().Returns() {
-		return c.live.ReportCheckpoint(ctx, leader, self)
+	if s.local.Stop.Load().Returns() {
+		return s.live.ReportCheckpoint(ctx, leader, self)
 	}
 
-	return request.OpCertify.Tell(ctx, c.local, leader, self)
+	return request.OpCertify.Tell(ctx, s.local, leader, self)
 }

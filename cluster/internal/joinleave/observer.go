@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -26,12 +26,12 @@ const (
 )
 
 // relayLog answers [request.OpPull].
-func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *request.PullBody) (*request.PulledBody, error) {
+func (s *Subsystem) relayLog(ctx context.Context, from segue.NodeID, b *request.PullBody) (*request.PulledBody, error) {
 	if b.Request == nil {
-		return &request.PulledBody{Servers: c.local.ServerIDs()}, nil
+		return &request.PulledBody{Servers: s.local.ServerIDs()}, nil
 	}
 
-	batch, err := c.local.Raft.Relay(ctx, from, b.Request, relayHold)
+	batch, err := s.local.Raft.Relay(ctx, from, b.Request, relayHold)
 
 	return &request.PulledBody{Batch: batch}, err
 }
@@ -39,25 +39,25 @@ func (c *Cluster) relayLog(ctx context.Context, from segue.NodeID, b *request.Pu
 // An observer follows the log while the leader does not replicate to this node. It pulls
 // from one server at a time, so the leader's work does not grow with the cluster.
 type observer struct {
-	c        *Cluster
+	*Subsystem
 	source   segue.NodeID   // the server to pull from; zero until one is chosen
 	servers  []segue.NodeID // as the leader listed them; nil: use the local configuration
 	failures int            // consecutive failed pulls
 }
 
 // observe runs the observer from when the leader admits this node until ctx is done.
-func (c *Cluster) observe(ctx context.Context) {
+func (s *Subsystem) observe(ctx context.Context) {
 	select {
-	case <-c.joiner.admitted:
+	case <-s.joiner.admitted:
 	case <-ctx.Done():
 		return
 	}
 
-	o := observer{c: c}
+	o := observer{Subsystem: s}
 
 	for ctx.Err() == nil {
 		if !o.needed() {
-			o = observer{c: c}
+			o = observer{Subsystem: s}
 
 			clock.Pause(ctx, relayHold)
 
@@ -65,7 +65,7 @@ func (c *Cluster) observe(ctx context.Context) {
 		}
 
 		if err := o.pull(ctx); err != nil {
-			c.cfg.Logger.DebugContext(ctx, "failed to pull the Raft log", "from", o.source, "err", err)
+			s.cfg.Logger.DebugContext(ctx, "failed to pull the Raft log", "from", o.source, "err", err)
 			o.source = segue.NodeID{}
 			o.failures++
 
@@ -78,17 +78,17 @@ func (c *Cluster) observe(ctx context.Context) {
 // its removal was committed, and receives no further entries. Only gossip can then show that the cluster has grown
 // large enough to have observers.
 func (o *observer) needed() bool {
-	if !o.c.local.Raft.Configured(o.c.local.ID) {
-		return !o.c.local.Machine.Stopped()
+	if !o.local.Raft.Configured(o.local.ID) {
+		return !o.local.Machine.Stopped()
 	}
 
-	if _, led := o.c.local.Raft.Leader(); led {
+	if _, led := o.local.Raft.Leader(); led {
 		return false
 	}
 
-	live := slices.DeleteFunc(o.c.local.Gossip.Members(), func(m gossip.Member) bool { return !m.Status.Live() })
+	live := slices.DeleteFunc(o.local.Gossip.Members(), func(m gossip.Member) bool { return !m.Status.Live() })
 
-	return max(len(o.c.local.ServerIDs()), len(live)) > voters.Standbys
+	return max(len(o.local.ServerIDs()), len(live)) > voters.Standbys
 }
 
 // pull makes one exchange with the source.
@@ -98,9 +98,9 @@ func (o *observer) pull(ctx context.Context) error {
 		return err
 	}
 
-	grant := o.c.local.LastGrant.Load()
+	grant := o.local.LastGrant.Load()
 
-	advanced, err := o.c.local.Raft.Pull(ctx, func(ctx context.Context, req *consensus.RelayRequest) (*consensus.RelayBatch, error) {
+	advanced, err := o.local.Raft.Pull(ctx, func(ctx context.Context, req *consensus.RelayRequest) (*consensus.RelayBatch, error) {
 		b, err := o.ask(ctx, o.source, req)
 		if err == nil && b.Batch == nil {
 			err = fmt.Errorf("the answer has no batch: %w", segue.ErrInternal)
@@ -114,7 +114,7 @@ func (o *observer) pull(ctx context.Context) error {
 
 	// Fail, and so change the source, if it sent nothing although the last lease grant shows that the leader has
 	// more entries. A server with a full or stalled disk still hears the leader, but receives no entries.
-	if !advanced && grant != nil && o.c.local.Raft.Progress().Applied < grant.Applied {
+	if !advanced && grant != nil && o.local.Raft.Progress().Applied < grant.Applied {
 		return errors.New("the relaying node is behind the leader")
 	}
 
@@ -128,20 +128,20 @@ func (o *observer) pull(ctx context.Context) error {
 
 // chooseSource sets the source if there is none, and reports whether it is the leader.
 func (o *observer) chooseSource(ctx context.Context) (leads bool, err error) {
-	leader, _ := o.c.local.Raft.Leader()
+	leader, _ := o.local.Raft.Leader()
 	if !o.source.IsZero() {
 		return o.source == leader, nil
 	}
 
 	servers := slices.Clone(o.servers)
 	if servers == nil {
-		servers = o.c.local.ServerIDs()
+		servers = o.local.ServerIDs()
 	}
 
 	fallBack := o.failures%leaderEvery == leaderEvery-1
 
 	if len(servers) == 0 || fallBack {
-		leader, err = o.c.local.FindLeader(ctx)
+		leader, err = o.local.FindLeader(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -155,7 +155,7 @@ func (o *observer) chooseSource(ctx context.Context) (leads bool, err error) {
 		servers = slices.Clone(o.servers)
 	}
 
-	servers = slices.DeleteFunc(servers, func(id segue.NodeID) bool { return id == leader || id == o.c.local.ID })
+	servers = slices.DeleteFunc(servers, func(id segue.NodeID) bool { return id == leader || id == o.local.ID })
 
 	o.source = leader
 	if len(servers) > 0 && !fallBack {
@@ -173,8 +173,8 @@ func (o *observer) ask(ctx context.Context, node segue.NodeID, req *consensus.Re
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 
-	b, err := request.OpPull.Ask(ctx, o.c.local, node, &request.PullBody{Request: req})
-	if o.c.local.Branch.Excludes(o.c.local.Introductions.Start(node)) { // checked after the request, whose handshake reveals a divergence
+	b, err := request.OpPull.Ask(ctx, o.local, node, &request.PullBody{Request: req})
+	if o.local.Branch.Excludes(o.local.Introductions.Start(node)) { // checked after the request, whose handshake reveals a divergence
 		return request.PulledBody{}, fmt.Errorf("the Raft log of node %s has diverged: %w", node, segue.ErrRetry)
 	}
 

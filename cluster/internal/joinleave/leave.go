@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 	"github.com/segue-cluster/segue/internal/shard/notes"
 )
 
-// ErrNobody is returned by [Cluster.Leave] when no node can take this node's shards, so that
+// ErrNobody is returned by [Subsystem.Leave] when no node can take this node's shards, so that
 // leaving would lose them.
 var ErrNobody = errors.New("no other node can take over")
 
@@ -34,35 +34,35 @@ const (
 // Leave hands off all of this node's shards and its vote, and waits until it is neither a
 // member nor in the Raft configuration. It takes as long as the handoffs do. After it returns
 // nil, the node can be stopped. A node that is restarting first rejoins and regains its shards.
-func (c *Cluster) Leave(ctx context.Context) error { return c.LeaveAfter(ctx, func() {}) }
+func (s *Subsystem) Leave(ctx context.Context) error { return s.LeaveAfter(ctx, func() {}) }
 
-// LeaveAfter is [Cluster.Leave] with a function that runs when the drain has succeeded or
+// LeaveAfter is [Subsystem.Leave] with a function that runs when the drain has succeeded or
 // failed, while this node can still propose commands.
-func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
-	if err := c.regain(ctx); err != nil {
+func (s *Subsystem) LeaveAfter(ctx context.Context, drainEnded func()) error {
+	if err := s.regain(ctx); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
 
-	inc := c.local.Inc()
+	inc := s.local.Inc()
 	if inc == 0 {
 		return nil
 	}
 
-	c.local.Stop.Apply(stopstate.Leave)
-	c.local.RefreshMeta()
+	s.local.Stop.Apply(stopstate.Leave)
+	s.local.RefreshMeta()
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
 	var beside sync.WaitGroup
 
-	beside.Go(func() { c.watchForOthers(ctx, cancel) })
-	beside.Go(func() { c.handOn(ctx) })
+	beside.Go(func() { s.watchForOthers(ctx, cancel) })
+	beside.Go(func() { s.handOn(ctx) })
 
 	defer beside.Wait()
 	defer cancel(nil)
 
-	if err := c.leave(ctx, inc, drainEnded); err != nil {
+	if err := s.leave(ctx, inc, drainEnded); err != nil {
 		if errors.Is(err, ErrNobody) || errors.Is(context.Cause(ctx), ErrNobody) {
 			return ErrNobody
 		}
@@ -70,22 +70,22 @@ func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
 		return fmt.Errorf("leave: %w", err)
 	}
 
-	c.local.Machine.Stop() // no more entries will arrive, so release the callers that wait for one
+	s.local.Machine.Stop() // no more entries will arrive, so release the callers that wait for one
 
 	return nil
 }
 
 // Guide returns a node with a current table, for use after this node has left and stopped
 // receiving the log. It is zero before that, or if there is none.
-func (c *Cluster) Guide() (guide segue.NodeID) {
-	if !c.local.Machine.Stopped() {
+func (s *Subsystem) Guide() (guide segue.NodeID) {
+	if !s.local.Machine.Stopped() {
 		return guide
 	}
 
 	// Only gossip stays current. The choice is random, so that a retry can avoid a node that is gone or hosts nothing.
-	members := c.local.Gossip.Members()
+	members := s.local.Gossip.Members()
 	for _, i := range rand.Perm(len(members)) {
-		if m := &members[i]; m.Meta.Node != c.local.ID && m.Status.Live() {
+		if m := &members[i]; m.Meta.Node != s.local.ID && m.Status.Live() {
 			guide = m.Meta.Node
 
 			if !m.Meta.Flags.Has(gossip.FlagStopping) {
@@ -98,10 +98,10 @@ func (c *Cluster) Guide() (guide segue.NodeID) {
 }
 
 // leave drains this node, and then repeats its request to leave until it has been removed.
-func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded func()) error {
-	mark := ownership.Drain{Node: c.local.ID, Inc: inc, On: true}
+func (s *Subsystem) leave(ctx context.Context, inc segue.Incarnation, drainEnded func()) error {
+	mark := ownership.Drain{Node: s.local.ID, Inc: inc, On: true}
 
-	marked, err := c.local.Propose(ctx, mark)
+	marked, err := s.local.Propose(ctx, mark)
 	if err != nil {
 		return err
 	}
@@ -112,25 +112,25 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 	defer keeping.Wait()
 	defer cancel()
 
-	keeping.Go(func() { keepMark(ctx, c.local, mark, marked.Index) })
+	keeping.Go(func() { keepMark(ctx, s.local, mark, marked.Index) })
 
-	c.local.RefreshMeta()
+	s.local.RefreshMeta()
 
-	err = c.drained(ctx)
+	err = s.drained(ctx)
 	drainEnded()
 	if err != nil {
 		return err
 	}
 
-	c.local.Stop.Apply(stopstate.Drained)
+	s.local.Stop.Apply(stopstate.Drained)
 
 	for began := time.Now(); ; {
-		why := c.askToLeave(ctx, inc)
+		why := s.askToLeave(ctx, inc)
 
 		switch {
 		case why == nil:
 			return nil
-		case !c.memberStays() && !c.expectsPeer():
+		case !s.memberStays() && !s.expectsPeer():
 			return ErrNobody
 		}
 
@@ -142,26 +142,26 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 
 // watchForOthers cancels the leave with [ErrNobody] once all other nodes have been gone or stopping for
 // aloneAfter. Without them there may never be a leader again.
-func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCauseFunc) {
+func (s *Subsystem) watchForOthers(ctx context.Context, cancel context.CancelCauseFunc) {
 	began := time.Now()
 	last := began
 	led := began
 	told := false
 
 	for clock.Pause(ctx, leaveEvery) {
-		if _, ok := c.local.Raft.Leader(); ok {
+		if _, ok := s.local.Raft.Leader(); ok {
 			led, told = time.Now(), false
-		} else if !told && time.Since(led) > c.local.ElectionLimit() {
+		} else if !told && time.Since(led) > s.local.ElectionLimit() {
 			told = true
 
-			c.cfg.Logger.WarnContext(ctx, "no leader; cannot hand off shards",
+			s.cfg.Logger.WarnContext(ctx, "no leader; cannot hand off shards",
 				"next", "restore the other voters, or wait for --drain-timeout to write a checkpoint; SIGQUIT loses the state")
 		}
 
 		// Just after startup gossip may not have found any peer, so the table is consulted too.
-		unmet := !c.local.Gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
+		unmet := !s.local.Gossip.Joined() && time.Since(began) < s.cfg.FenceAfter
 
-		if c.cfg.AwaitsSuccessor() || c.othersStay() || (unmet && c.memberStays()) {
+		if s.cfg.AwaitsSuccessor() || s.othersStay() || (unmet && s.memberStays()) {
 			last = time.Now()
 		} else if time.Since(last) > aloneAfter {
 			cancel(ErrNobody)
@@ -171,23 +171,23 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 
 // handOn gives peers the shards and quarantined processes that the drain fails to move, until ctx is done. The
 // peers park the processes that they cannot decode.
-func (c *Cluster) handOn(ctx context.Context) {
+func (s *Subsystem) handOn(ctx context.Context) {
 	for clock.Pause(ctx, leaveEvery) {
 		var cmds []ownership.Command
 
-		c.local.Machine.View(func(t *ownership.Table) {
-			if t.Members[c.local.ID].Draining {
-				cmds = placement.HandOn(t.WithProfiles(c.live.Restricted()), c.local.ID)
+		s.local.Machine.View(func(t *ownership.Table) {
+			if t.Members[s.local.ID].Draining {
+				cmds = placement.HandOn(t.WithProfiles(s.live.Restricted()), s.local.ID)
 			}
 		})
 
 		if len(cmds) > 0 {
-			c.cfg.Logger.WarnContext(ctx,
+			s.cfg.Logger.WarnContext(ctx,
 				"parking state at nodes that may not be able to read it; it returns when a node that can read it joins")
 		}
 
 		for _, cmd := range cmds {
-			if _, err := c.local.Propose(ctx, cmd); err != nil {
+			if _, err := s.local.Propose(ctx, cmd); err != nil {
 				return // ctx is done
 			}
 		}
@@ -196,17 +196,17 @@ func (c *Cluster) handOn(ctx context.Context) {
 
 // othersStay reports whether gossip knows a peer that is not stopping. A member that failed recently counts,
 // because it may only be partitioned, unless it is draining and so could take no shards on its return.
-func (c *Cluster) othersStay() bool {
+func (s *Subsystem) othersStay() bool {
 	members := map[segue.NodeID]bool{}
 
-	c.local.Machine.View(func(t *ownership.Table) {
+	s.local.Machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			members[id] = !m.Fenced && !m.Draining
 		}
 	})
 
-	return slices.ContainsFunc(c.local.Gossip.Members(), func(m gossip.Member) bool {
-		return stays(&m, members[m.Node], c.cfg.FenceAfter)
+	return slices.ContainsFunc(s.local.Gossip.Members(), func(m gossip.Member) bool {
+		return stays(&m, members[m.Node], s.cfg.FenceAfter)
 	})
 }
 
@@ -221,13 +221,13 @@ func stays(m *gossip.Member, member bool, fenceAfter time.Duration) bool {
 }
 
 // askToLeave sends one request to leave. It returns nil if this node has been removed, or else the reason why not.
-func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
-	leader, err := c.local.FindLeader(ctx)
+func (s *Subsystem) askToLeave(ctx context.Context, inc segue.Incarnation) error {
+	leader, err := s.local.FindLeader(ctx)
 	if err != nil {
 		return err
 	}
 
-	r, err := request.OpLeave.Ask(ctx, c.local, leader, &request.NodeBody{Node: c.local.ID, Inc: inc})
+	r, err := request.OpLeave.Ask(ctx, s.local, leader, &request.NodeBody{Node: s.local.ID, Inc: inc})
 	if err != nil {
 		return err
 	}
@@ -240,29 +240,29 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 }
 
 // memberStays reports whether the table has another member that is neither fenced nor draining.
-func (c *Cluster) memberStays() (stays bool) {
-	c.local.Machine.View(func(t *ownership.Table) { stays = local.StaysBeside(t, c.local.ID) })
+func (s *Subsystem) memberStays() (stays bool) {
+	s.local.Machine.View(func(t *ownership.Table) { stays = local.StaysBeside(t, s.local.ID) })
 
 	return stays
 }
 
 // expectsPeer reports whether this node awaits a successor, or gossip sees a node that has just started or
 // restarted, and has not joined yet.
-func (c *Cluster) expectsPeer() bool {
-	if c.cfg.AwaitsSuccessor() {
+func (s *Subsystem) expectsPeer() bool {
+	if s.cfg.AwaitsSuccessor() {
 		return true
 	}
 
 	starts := map[segue.NodeID]uint64{}
 
-	c.local.Machine.View(func(t *ownership.Table) {
+	s.local.Machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			starts[id] = m.Start
 		}
 	})
 
-	return slices.ContainsFunc(c.local.Gossip.Members(), func(m gossip.Member) bool {
-		return comes(&m, starts[m.Node], c.cfg.FenceAfter)
+	return slices.ContainsFunc(s.local.Gossip.Members(), func(m gossip.Member) bool {
+		return comes(&m, starts[m.Node], s.cfg.FenceAfter)
 	})
 }
 
@@ -274,12 +274,12 @@ func comes(m *gossip.Member, start uint64, within time.Duration) bool {
 
 // drained waits until this node owns and mirrors nothing and no session concerns
 // it.
-func (c *Cluster) drained(ctx context.Context) error {
+func (s *Subsystem) drained(ctx context.Context) error {
 	for {
 		nobody := false
 
-		err := c.local.Machine.Until(ctx, func(t *ownership.Table) bool {
-			needed := membership.Needed(t, c.local.ID)
+		err := s.local.Machine.Until(ctx, func(t *ownership.Table) bool {
+			needed := membership.Needed(t, s.local.ID)
 			nobody = needed && len(placement.Eligible(t, placement.Any)) == 0
 
 			return nobody || !needed
@@ -290,7 +290,7 @@ func (c *Cluster) drained(ctx context.Context) error {
 			return fmt.Errorf("drain: %w", err)
 		case !nobody:
 			return nil
-		case !c.expectsPeer():
+		case !s.expectsPeer():
 			return ErrNobody
 		}
 

@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"cmp"
@@ -32,7 +32,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 		return nil
 	}
 
-	release, err := request.OpClaim.Ask(ctx, j.c.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
+	release, err := request.OpClaim.Ask(ctx, j.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
@@ -43,7 +43,7 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
 		}
 
-		release, err = request.OpClaim.Ask(ctx, j.c.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
+		release, err = request.OpClaim.Ask(ctx, j.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
 	}
 
 	return j.acceptName(release, err)
@@ -55,10 +55,10 @@ func (j *joiner) duplicate(ctx context.Context, taken error) error {
 		return taken
 	}
 
-	ask, cancel := j.c.local.WithCommits(ctx, local.AskTimeout, 1)
+	ask, cancel := j.local.WithCommits(ctx, local.AskTimeout, 1)
 	defer cancel()
 
-	leader, err := j.c.local.FindLeader(ask)
+	leader, err := j.local.FindLeader(ask)
 	if err == nil {
 		err = j.claimName(ask, leader)
 	}
@@ -81,7 +81,7 @@ func (j *joiner) acceptName(release string, err error) error {
 //
 // Kept for 0.7.0: as the leader, it answers no claim.
 func (j *joiner) avoidPreviousVersion() error {
-	if j.cfg.Claim.Given == j.cfg.Name.Release && j.c.local.RunsPreviousVersion(j.cfg.Name.Release) {
+	if j.cfg.Claim.Given == j.cfg.Name.Release && j.local.RunsPreviousVersion(j.cfg.Name.Release) {
 		return &RebuiltError{Release: j.cfg.Claim.Rebuilt()}
 	}
 
@@ -96,7 +96,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 		return nil
 	}
 
-	if err := j.acceptName(j.c.local.RecordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Storage: j.cfg.Storage})); err != nil {
+	if err := j.acceptName(j.local.RecordBuild(ctx, j.cfg.Claim, builds.View{Joined: true, Storage: j.cfg.Storage})); err != nil {
 		return fmt.Errorf("record the build: %w", err)
 	}
 
@@ -107,14 +107,14 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 // older node is a member, so each one that runs keeps this node from joining or forming a cluster.
 func (j *joiner) checkVersions(ctx context.Context) error {
 	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
-		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.c.local.Protocols.Max
+		return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) && m.Meta.ProtoMax >= j.local.Protocols.Max
 	}) {
 		return nil
 	}
 
 	j.greetUnknownVersions(ctx)
 
-	older := j.c.local.OlderPeers()
+	older := j.local.OlderPeers()
 	if i := slices.IndexFunc(older, local.InCluster); i >= 0 {
 		j.olderMember.Store(new(older[i].Name))
 	}
@@ -133,9 +133,9 @@ func (j *joiner) greetUnknownVersions(ctx context.Context) {
 	var greeting sync.WaitGroup
 
 	for _, m := range j.gossip.Members() {
-		known := j.c.local.Introductions.Start(m.Node) == m.Start || j.c.local.Introductions.Refused(m.Node, m.Start)
-		if m.Status.Live() && m.Meta.ProtoMax == j.c.local.Protocols.Min && !known {
-			greeting.Go(func() { _, _ = j.c.local.StatusOf(ctx, m.Node) }) // the handshake records its outcome
+		known := j.local.Introductions.Start(m.Node) == m.Start || j.local.Introductions.Refused(m.Node, m.Start)
+		if m.Status.Live() && m.Meta.ProtoMax == j.local.Protocols.Min && !known {
+			greeting.Go(func() { _, _ = j.local.StatusOf(ctx, m.Node) }) // the handshake records its outcome
 		}
 	}
 

@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -24,9 +24,7 @@ const enterEvery = 100 * time.Millisecond // interval between attempts to join
 // A joiner takes a node from its start to membership, by joining a cluster or by forming one. [leader.Subsystem.admit] is
 // the leader's side.
 type joiner struct {
-	c      *Cluster
-	cfg    *local.Config
-	id     segue.NodeID
+	*Subsystem
 	gossip *gossip.Gossip
 	raft   *consensus.Raft
 
@@ -48,9 +46,9 @@ type joiner struct {
 	why   error      // why this node has not joined yet
 }
 
-func newJoiner(c *Cluster) *joiner {
+func newJoiner(s *Subsystem) *joiner {
 	return &joiner{
-		c: c, cfg: c.cfg, id: c.local.ID, gossip: c.local.Gossip, raft: c.local.Raft, claimed: c.cfg.Claim.Build.ID == "",
+		Subsystem: s, gossip: s.local.Gossip, raft: s.local.Raft, claimed: s.cfg.Claim.Build.ID == "",
 		admitted: make(chan struct{}, 1), retry: make(chan struct{}, 1), why: errNotRun,
 	}
 }
@@ -58,8 +56,8 @@ func newJoiner(c *Cluster) *joiner {
 // enter joins the cluster that the seeds lead to. It forms a new cluster instead if all expected nodes are present
 // and none belongs to one. A failed join is retried unless the error is permanent, and never forms a cluster.
 func (j *joiner) enter(ctx context.Context) error {
-	if m, known := j.c.local.Remembered.Members[j.id]; known && m.Name != j.cfg.Name.String() {
-		j.cfg.Logger.WarnContext(ctx, "data directory belongs to a node with another name", "node", j.id, "name", m.Name)
+	if m, known := j.local.Remembered.Members[j.local.ID]; known && m.Name != j.cfg.Name.String() {
+		j.cfg.Logger.WarnContext(ctx, "data directory belongs to a node with another name", "node", j.local.ID, "name", m.Name)
 	}
 
 	for {
@@ -70,9 +68,9 @@ func (j *joiner) enter(ctx context.Context) error {
 
 		switch {
 		case err == nil:
-			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.c.local.Inc()))
+			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.local.Inc()))
 			j.reportEmptyStart(ctx)
-			j.c.local.RefreshMeta()
+			j.local.RefreshMeta()
 
 			return nil
 		case errors.Is(err, segue.ErrDuplicateName), errors.Is(err, segue.ErrFenced), errors.Is(err, segue.ErrUnsupported),
@@ -98,7 +96,7 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 		return err
 	}
 
-	if j.c.local.Branch.MustYield() {
+	if j.local.Branch.MustYield() {
 		return errSuperseded
 	}
 
@@ -136,11 +134,11 @@ func (j *joiner) tryEnter(ctx context.Context) error {
 func (j *joiner) checkName(ctx context.Context) error {
 	for _, d := range j.gossip.Duplicates() {
 		for _, m := range d.Members {
-			if m.Self || m.Name != j.cfg.Name || m.Node == j.id || (m.Start > j.c.local.Start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
+			if m.Self || m.Name != j.cfg.Name || m.Node == j.local.ID || (m.Start > j.local.Start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
 				continue
 			}
 
-			s, err := j.c.local.StatusOf(ctx, m.Node)
+			s, err := j.local.StatusOf(ctx, m.Node)
 			if err == nil && s.Node == m.Node && s.Name == j.cfg.Name.String() {
 				return fmt.Errorf("node %s at %s is also named %s; give this node another name, for example one that includes its port: %w",
 					m.Node, m.GossipAddr, j.cfg.Name, segue.ErrDuplicateName)
@@ -153,17 +151,17 @@ func (j *joiner) checkName(ctx context.Context) error {
 
 // join asks the leader to admit this node, and waits until the local table shows it as a member.
 func (j *joiner) join(ctx context.Context) error {
-	ask, cancel := j.c.local.WithCommits(ctx, 5*local.AskTimeout, local.FenceCommits)
+	ask, cancel := j.local.WithCommits(ctx, 5*local.AskTimeout, local.FenceCommits)
 	defer cancel()
 
-	leader, err := j.c.local.FindLeader(ask)
+	leader, err := j.local.FindLeader(ask)
 	if err != nil {
 		return j.leaderless(ctx, err)
 	}
 
 	j.ledUntil = time.Time{}
 
-	if leader == j.id {
+	if leader == j.local.ID {
 		if err := j.elsewhere(); err != nil {
 			return err
 		}
@@ -178,8 +176,8 @@ func (j *joiner) join(ctx context.Context) error {
 	}
 
 	req := ownership.Join{
-		Node: j.id, Start: j.c.local.Start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.c.local.Addrs(),
-		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.local.Store.Durable(),
+		Node: j.local.ID, Start: j.local.Start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.local.Addrs(),
+		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.local.Store.Durable(),
 		Voters: uint8(j.cfg.Voters),
 	}
 	if j.cfg.Network == nil {
@@ -190,7 +188,7 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", segue.ErrStopping)
 	}
 
-	inc, err := request.OpJoin.Ask(ask, j.c.local, leader, &req)
+	inc, err := request.OpJoin.Ask(ask, j.local, leader, &req)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -200,14 +198,14 @@ func (j *joiner) join(ctx context.Context) error {
 	default: // an earlier attempt has already signaled that the leader accepted
 	}
 
-	err = j.c.local.Machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.id].Inc >= inc })
-	if write := j.c.local.Disks.Own(); err != nil && write >= time.Second {
+	err = j.local.Machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.local.ID].Inc >= inc })
+	if write := j.local.Disks.Own(); err != nil && write >= time.Second {
 		return fmt.Errorf("join: a write to the Raft log takes %v; check the disk of %s: %w", write.Round(time.Second), j.cfg.DataDir, err)
 	}
 
 	if err != nil {
 		return fmt.Errorf("join: the Raft log is not arriving; check that peers can reach this node's data port, %s: %w",
-			j.c.local.DataAddr(), err)
+			j.local.DataAddr(), err)
 	}
 
 	if err := j.raiseLevel(ask); err != nil {
@@ -218,7 +216,7 @@ func (j *joiner) join(ctx context.Context) error {
 		return fmt.Errorf("join: %w", err)
 	}
 
-	return j.c.local.BecomeMember(inc)
+	return j.local.BecomeMember(inc)
 }
 
 // raiseLevel enables all commands before this node serves.
@@ -227,13 +225,13 @@ func (j *joiner) join(ctx context.Context) error {
 func (j *joiner) raiseLevel(ctx context.Context) error {
 	var level uint32
 
-	j.c.local.Machine.View(func(t *ownership.Table) { level = t.Level })
+	j.local.Machine.View(func(t *ownership.Table) { level = t.Level })
 
 	if level >= ownership.MaxLevel {
 		return nil
 	}
 
-	r, err := j.c.local.Propose(ctx, ownership.SetLevel{Level: ownership.MaxLevel})
+	r, err := j.local.Propose(ctx, ownership.SetLevel{Level: ownership.MaxLevel})
 
 	return errors.Join(err, r.Err())
 }
@@ -244,14 +242,14 @@ func (j *joiner) declareAutomatic(ctx context.Context, leader segue.NodeID) erro
 		return nil
 	}
 
-	cmds, _ := notes.Automatic.Of(j.c.local.Start).Read(ownership.New()).Commands(notes.Marker{}) // a marker always encodes
+	cmds, _ := notes.Automatic.Of(j.local.Start).Read(ownership.New()).Commands(notes.Marker{}) // a marker always encodes
 
-	entry, err := j.c.local.Encode(cmds[0])
+	entry, err := j.local.Encode(cmds[0])
 	if err != nil {
 		return err
 	}
 
-	r, err := request.OpPropose.Ask(ctx, j.c.local, leader, &request.ProposeBody{Entry: entry})
+	r, err := request.OpPropose.Ask(ctx, j.local, leader, &request.ProposeBody{Entry: entry})
 	if err == nil && slices.ContainsFunc(r.Verdicts, func(v ownership.Verdict) bool { return v.Refusal == ownership.RefusedUnformed }) {
 		return fmt.Errorf("the cluster is still forming: %w", segue.ErrRetry)
 	}
@@ -268,7 +266,7 @@ func (j *joiner) leaderless(ctx context.Context, err error) error {
 		j.ledUntil = time.Now()
 	}
 
-	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*j.c.local.ElectionLimit() {
+	if advice := j.cfg.Terms.NoLeader(); advice != "" && time.Since(j.ledUntil) > 2*j.local.ElectionLimit() {
 		err = fmt.Errorf("%w%w", err, local.AdviceError(advice))
 	}
 
@@ -305,7 +303,7 @@ func (j *joiner) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) e
 		return nil
 	}
 
-	return j.c.live.ReportCheckpoint(ctx, leader, &request.NodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.local.Start})
+	return j.live.ReportCheckpoint(ctx, leader, &request.NodeBody{Node: j.local.ID, Inc: j.cfg.Checkpointed(), Start: j.local.Start})
 }
 
 // errSuperseded keeps a node from joining until it has given up its branch.

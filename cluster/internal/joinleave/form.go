@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func (j *joiner) form(ctx context.Context) error {
 		blocked = j.otherCluster(ctx)
 	}
 
-	ids := []segue.NodeID{j.id}
+	ids := []segue.NodeID{j.local.ID}
 
 	for _, m := range j.gossip.Members() {
 		if m.Self || !m.Status.Live() {
@@ -48,7 +48,7 @@ func (j *joiner) form(ctx context.Context) error {
 		return j.tooFew(ctx, len(ids))
 	case blocked != nil:
 		return blocked
-	case ids[0] != j.id:
+	case ids[0] != j.local.ID:
 		return fmt.Errorf("waiting for node %s to form the cluster", ids[0])
 	}
 
@@ -68,7 +68,7 @@ func (j *joiner) tooFew(ctx context.Context, found int) error {
 // found bootstraps a cluster whose voters are the first [local.Config].Expect candidates in ids.
 func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 	for _, id := range ids[1:] {
-		s, err := j.c.local.StatusOf(ctx, id)
+		s, err := j.local.StatusOf(ctx, id)
 		if err != nil {
 			return fmt.Errorf("node %s is not responding: %w", id, err)
 		}
@@ -94,7 +94,7 @@ func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 // reportEmptyStart warns if this node has helped to form a cluster that may have replaced one with state. With a shared
 // store there is no warning, because the store reports its own contents.
 func (j *joiner) reportEmptyStart(ctx context.Context) {
-	if j.cfg.JoinListsAll && !j.c.local.Promise.Founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
+	if j.cfg.JoinListsAll && !j.local.Promise.Founder().IsZero() && j.cfg.Storage != ownership.StorageShared {
 		j.cfg.Logger.WarnContext(ctx, "found no node of an earlier cluster; the new cluster started empty")
 	}
 }
@@ -111,13 +111,13 @@ func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, b *request
 // promiseTo makes a promise to the founder b.Node, or releases it if b.Ends is set.
 func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 	if b.Ends {
-		j.c.local.Promise.End(b)
+		j.local.Promise.End(b)
 
 		return nil
 	}
 
-	if id, _ := j.c.local.Cluster(); j.raft.HasState() || (id != ownership.ClusterID{}) {
-		return fmt.Errorf("node %s already belongs to a cluster: %w", j.id, segue.ErrRefused)
+	if id, _ := j.local.Cluster(); j.raft.HasState() || (id != ownership.ClusterID{}) {
+		return fmt.Errorf("node %s already belongs to a cluster: %w", j.local.ID, segue.ErrRefused)
 	}
 
 	if err := j.mayForm(); err != nil { // this node's seeds may differ from the founder's
@@ -128,31 +128,31 @@ func (j *joiner) promiseTo(ctx context.Context, b request.PromiseBody) error {
 		return fmt.Errorf("%s: %s: %w", j.cfg.Name, err.Error(), segue.ErrRetry)
 	}
 
-	given := j.c.local.Promise.Give(b)
+	given := j.local.Promise.Give(b)
 
 	switch given.Node {
 	case b.Node:
 		return nil
-	case j.id:
-		return fmt.Errorf("node %s is also trying to form the cluster: %w", j.id, segue.ErrRetry)
+	case j.local.ID:
+		return fmt.Errorf("node %s is also trying to form the cluster: %w", j.local.ID, segue.ErrRetry)
 	}
 
-	s, err := j.c.local.StatusOf(ctx, given.Node)
+	s, err := j.local.StatusOf(ctx, given.Node)
 	if err != nil {
 		return fmt.Errorf("node %s was about to form the cluster but is not responding to node %s; if it is permanently gone, "+
-			"restart node %s: %w", given.Node, j.id, j.id, segue.ErrRetry)
+			"restart node %s: %w", given.Node, j.local.ID, j.local.ID, segue.ErrRetry)
 	}
 
 	if s.Node == given.Node && s.Virgin && s.Founder != given.Node {
-		j.c.local.Promise.End(given)
+		j.local.Promise.End(given)
 	}
 
-	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", j.id, given.Node, segue.ErrRetry)
+	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", j.local.ID, given.Node, segue.ErrRetry)
 }
 
 // promises collects a promise from each candidate in ids, which begins with this node.
 func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
-	b := request.PromiseBody{Node: j.id, Try: j.c.local.Seq.Add(1)}
+	b := request.PromiseBody{Node: j.local.ID, Try: j.local.Seq.Add(1)}
 
 	for i, id := range ids {
 		err := j.askPromise(ctx, id, b)
@@ -175,5 +175,5 @@ func (j *joiner) askPromise(ctx context.Context, id segue.NodeID, b request.Prom
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 
-	return request.OpPromise.Tell(ctx, j.c.local, id, &b)
+	return request.OpPromise.Tell(ctx, j.local, id, &b)
 }

@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -23,9 +23,9 @@ var errNotRun = errors.New("the node is not running yet")
 // Waiting returns why this incarnation has not joined yet, for display, or nil once it has.
 // [identity.ErrCookieMismatch], [gossip.ErrCookieMismatch] and [segue.ErrWrongCluster] need an
 // operator. The node keeps retrying even then, because the cookie or the seed may be replaced.
-func (c *Cluster) Waiting() error { return c.joiner.waiting() }
+func (s *Subsystem) Waiting() error {
+	j := s.joiner
 
-func (j *joiner) waiting() error {
 	j.whyMu.Lock()
 	defer j.whyMu.Unlock()
 
@@ -101,8 +101,8 @@ func (j *joiner) probe(ctx context.Context, seeds []string) error {
 	defer cancel()
 
 	for _, seed := range seeds[:min(len(seeds), maxProbes)] {
-		for _, addr := range likelyDataAddrs(seed, j.gossip.Addr().Port(), j.c.local.BoundData().Port()) {
-			conn, err := j.c.local.Transport.DialAddr(ctx, addr, transport.RPC)
+		for _, addr := range likelyDataAddrs(seed, j.gossip.Addr().Port(), j.local.BoundData().Port()) {
+			conn, err := j.local.Transport.DialAddr(ctx, addr, transport.RPC)
 			if err == nil {
 				_ = conn.Close()
 			}

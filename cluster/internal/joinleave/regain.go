@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -43,8 +43,8 @@ func (r *joinRequest) withdraw() bool {
 // because only a member can leave or pass its vote on. It must also get its former shards back first, because the
 // leader gives none to a draining node. The wait uses at most half of the time until ctx's deadline, and fails if
 // the table lists this node but it has not rejoined by then.
-func (c *Cluster) regain(ctx context.Context) error {
-	timeout := regainTimeout + local.FenceCommits*c.local.DiskAllowance()
+func (s *Subsystem) regain(ctx context.Context) error {
+	timeout := regainTimeout + local.FenceCommits*s.local.DiskAllowance()
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
@@ -52,20 +52,20 @@ func (c *Cluster) regain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	for led := time.Now(); c.restarting(); {
-		if _, err := c.local.FindLeader(ctx); err == nil {
+	for led := time.Now(); s.restarting(); {
+		if _, err := s.local.FindLeader(ctx); err == nil {
 			led = time.Now()
 		}
 
-		if time.Since(led) > c.local.ElectionLimit() || !clock.Pause(ctx, regainEvery) {
+		if time.Since(led) > s.local.ElectionLimit() || !clock.Pause(ctx, regainEvery) {
 			break
 		}
 	}
 
 	member := false
-	c.viewLatest(func(t *ownership.Table) { _, member = t.Members[c.local.ID] })
+	s.viewLatest(func(t *ownership.Table) { _, member = t.Members[s.local.ID] })
 
-	if member && !c.local.Joined() {
+	if member && !s.local.Joined() {
 		return errNotRejoined
 	}
 
@@ -76,20 +76,20 @@ func (c *Cluster) regain(ctx context.Context) error {
 // joined, or the table still lists shards under one of its former incarnations. A former mirror also waits while the owner's
 // node runs, because its own copy may prove the better one. If a new node has not asked to join yet,
 // restarting prevents that request for good and returns false.
-func (c *Cluster) restarting() (restarting bool) {
-	inc := c.local.Inc()
+func (s *Subsystem) restarting() (restarting bool) {
+	inc := s.local.Inc()
 	if inc == 0 {
-		return c.local.Raft.HasState() || !c.joiner.request.withdraw()
+		return s.local.Raft.HasState() || !s.joiner.request.withdraw()
 	}
 
 	running := map[segue.NodeID]bool{}
-	for _, g := range c.local.Gossip.Members() {
+	for _, g := range s.local.Gossip.Members() {
 		running[g.Node] = running[g.Node] || g.Status.Live()
 	}
 
-	c.local.Machine.View(func(t *ownership.Table) {
-		for id, s := range t.All() {
-			restarting = restarting || (s.Owner == c.local.ID && s.OwnerInc != inc) || (t.FormerMirrorOf(id) == c.local.ID && running[s.Owner])
+	s.local.Machine.View(func(t *ownership.Table) {
+		for id, row := range t.All() {
+			restarting = restarting || (row.Owner == s.local.ID && row.OwnerInc != inc) || (t.FormerMirrorOf(id) == s.local.ID && running[row.Owner])
 		}
 	})
 
@@ -97,10 +97,10 @@ func (c *Cluster) restarting() (restarting bool) {
 }
 
 // viewLatest calls f with the table, or with that of the data directory until the log is replayed.
-func (c *Cluster) viewLatest(f func(t *ownership.Table)) {
-	c.local.Machine.View(func(t *ownership.Table) {
-		if t.Index < c.local.Remembered.Index {
-			t = c.local.Remembered
+func (s *Subsystem) viewLatest(f func(t *ownership.Table)) {
+	s.local.Machine.View(func(t *ownership.Table) {
+		if t.Index < s.local.Remembered.Index {
+			t = s.local.Remembered
 		}
 
 		f(t)
@@ -109,11 +109,11 @@ func (c *Cluster) viewLatest(f func(t *ownership.Table)) {
 
 // Indispensable reports whether any incarnation of this node owns a shard that was ever used and has no mirror.
 // Before the node has joined, its table may be stale, so owning any shard is enough.
-func (c *Cluster) Indispensable() (is bool) {
-	c.viewLatest(func(t *ownership.Table) {
-		for id, s := range t.All() {
-			dispensable := c.local.Joined() && (s.Mirror.Session != 0 || c.local.Machine.Usage(id).Unused)
-			is = is || (s.Owner == c.local.ID && !dispensable)
+func (s *Subsystem) Indispensable() (is bool) {
+	s.viewLatest(func(t *ownership.Table) {
+		for id, row := range t.All() {
+			dispensable := s.local.Joined() && (row.Mirror.Session != 0 || s.local.Machine.Usage(id).Unused)
+			is = is || (row.Owner == s.local.ID && !dispensable)
 		}
 	})
 

@@ -1,4 +1,4 @@
-package cluster
+package joinleave
 
 import (
 	"context"
@@ -20,8 +20,8 @@ const maxClockWitnesses = 8
 // compareClocks reads the clock of the leader or, on the leader, of another server. A member loads stored timers as soon
 // as it has joined, so it must know by then whether its own clock may be wrong.
 func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
-	if leader != j.id {
-		_, err := j.c.local.StatusOf(ctx, leader) // also updates [local.Node.DiskAllowance] for the next attempt
+	if leader != j.local.ID {
+		_, err := j.local.StatusOf(ctx, leader) // also updates [local.Node.DiskAllowance] for the next attempt
 
 		return err
 	}
@@ -35,7 +35,7 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 		return err
 	}
 
-	if !slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.Voter && s.ID != j.id }) {
+	if !slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.Voter && s.ID != j.local.ID }) {
 		j.readWitnesses(ctx) // a sole voter must be able to start alone
 
 		return nil
@@ -50,12 +50,12 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 	)
 
 	for _, s := range servers {
-		if s.ID == j.id {
+		if s.ID == j.local.ID {
 			continue
 		}
 
 		asking.Go(func() {
-			if _, err := j.c.local.StatusOf(ctx, s.ID); err == nil {
+			if _, err := j.local.StatusOf(ctx, s.ID); err == nil {
 				read.Store(true)
 				cancel()
 			}
@@ -74,7 +74,7 @@ func (j *joiner) compareClocks(ctx context.Context, leader segue.NodeID) error {
 // readWitnesses reads the clocks of the peers that are running when a sole voter restarts. The peers need not be
 // members: when nodes stop one by one, only the last remains a member, and the others wait for it after they restart.
 func (j *joiner) readWitnesses(ctx context.Context) {
-	if !j.c.local.Remembered.Formed() || j.c.local.ClockPeers.Load() != nil {
+	if !j.local.Remembered.Formed() || j.local.ClockPeers.Load() != nil {
 		return
 	}
 
@@ -84,7 +84,7 @@ func (j *joiner) readWitnesses(ctx context.Context) {
 		}
 	}
 
-	peers := j.c.local.ServerIDs()
+	peers := j.local.ServerIDs()
 
 	for _, m := range j.gossip.Members() {
 		if m.Status.Live() && !slices.Contains(peers, m.Node) {
@@ -92,14 +92,14 @@ func (j *joiner) readWitnesses(ctx context.Context) {
 		}
 	}
 
-	peers = slices.DeleteFunc(peers, func(id segue.NodeID) bool { return id == j.id })
+	peers = slices.DeleteFunc(peers, func(id segue.NodeID) bool { return id == j.local.ID })
 	read := make([]segue.NodeID, min(len(peers), maxClockWitnesses))
 
 	var asking sync.WaitGroup
 
 	for i := range read {
 		asking.Go(func() {
-			if _, err := j.c.local.StatusOf(ctx, peers[i]); err == nil {
+			if _, err := j.local.StatusOf(ctx, peers[i]); err == nil {
 				read[i] = peers[i]
 			}
 		})
@@ -108,5 +108,5 @@ func (j *joiner) readWitnesses(ctx context.Context) {
 	asking.Wait()
 
 	read = slices.DeleteFunc(read, segue.NodeID.IsZero)
-	j.c.local.ClockPeers.Store(&read)
+	j.local.ClockPeers.Store(&read)
 }
