@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/internal/leader"
 	"github.com/segue-cluster/segue/cluster/internal/liveness"
 	"github.com/segue-cluster/segue/cluster/internal/local"
+	"github.com/segue-cluster/segue/cluster/internal/recovery"
 	"github.com/segue-cluster/segue/cluster/internal/request"
 	"github.com/segue-cluster/segue/cluster/internal/stopstate"
 	"github.com/segue-cluster/segue/internal/net/rpc"
@@ -17,24 +18,25 @@ import (
 
 // A [Cluster] has the methods of the three upper subsystems, which nothing else imports.
 type (
-	joining = joinleave.Subsystem
-	leading = leader.Subsystem
+	recovering = recovery.Subsystem
+	joining    = joinleave.Subsystem
+	leading    = leader.Subsystem
 )
 
 // A Cluster is one node's control plane. It is safe for concurrent use.
 type Cluster struct {
+	*recovering
 	*joining
 	*leading
 
 	// Peers carries requests to other nodes.
 	Peers *rpc.Pool
 
-	cfg   *local.Config
+	cfg   *Config
 	local *local.Node
 	live  *liveness.Subsystem
 
 	cookieMu sync.Mutex // held while the keys are changed
-
 }
 
 // ErrNobody is returned by Leave when no node can take this node's shards, so that leaving would lose them.
@@ -45,7 +47,7 @@ type RebuiltError = joinleave.RebuiltError
 
 // New binds the ports and opens the data directory. It starts nothing. The caller must run or
 // close the result.
-func New(cfg local.Config) (*Cluster, error) {
+func New(cfg Config) (*Cluster, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("cluster: config: %w", err)
 	}
@@ -60,7 +62,10 @@ func New(cfg local.Config) (*Cluster, error) {
 	c := &Cluster{Peers: n.Peers, cfg: &cfg, local: n, live: liveness.New(&cfg, n)}
 	c.leading = leader.New(c.cfg, n, c.live)
 	c.joining = joinleave.New(c.cfg, n, c.live)
-	c.handleRequests()
+	c.recovering = recovery.New(c.cfg, n)
+
+	request.OpAsk.Handle(n.Mux, c.asked)
+	request.OpCookie.Handle(n.Mux, c.changeCookie)
 
 	return c, nil
 }
@@ -99,7 +104,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&lower, base, "data port", c.local.Transport.Run)
 	run(&lower, base, "rpc", c.local.Peers.Run)
 
-	if err := c.vet(ctx); err != nil {
+	if err := c.Vet(ctx); err != nil {
 		errs <- fmt.Errorf("join: %w", errors.Join(err, c.local.Gossip.Close()))
 
 		stop(err)
@@ -111,11 +116,10 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&lower, base, "gossip", c.local.Gossip.Run)
 	run(&lower, base, "raft", c.local.Raft.Run)
 	run(&upper, ctx, "join", c.joining.Run)
-	run(&upper, ctx, "updates", forever(c.local.Run))
-	run(&upper, ctx, "leader", forever(c.leading.Run))
-	run(&upper, ctx, "conditions", forever(c.watchConditions))
-	run(&upper, ctx, "branches", forever(c.watchBranches))
-	run(&upper, ctx, "liveness", forever(c.live.Run))
+
+	for _, loop := range []func(context.Context){c.local.Run, c.live.Run, c.leading.Run, c.recovering.Run} {
+		upper.Go(func() { loop(ctx) })
+	}
 
 	<-ctx.Done()
 	c.local.Stop.Apply(stopstate.End)
@@ -124,15 +128,6 @@ func (c *Cluster) Run(ctx context.Context) error {
 	lower.Wait()
 
 	return c.closed(errs)
-}
-
-// forever adapts a loop that only ends with its context.
-func forever(f func(context.Context)) func(context.Context) error {
-	return func(ctx context.Context) error {
-		f(ctx)
-
-		return nil
-	}
 }
 
 // closed releases the node after Run, and joins all errors.
@@ -145,12 +140,4 @@ func (c *Cluster) closed(errs chan error) error {
 	}
 
 	return errors.Join(append(all, c.local.Release())...)
-}
-
-// handleRequests registers the handler of each operation.
-func (c *Cluster) handleRequests() {
-	request.OpAsk.Handle(c.local.Mux, c.asked)
-	request.OpCookie.Handle(c.local.Mux, c.changeCookie)
-	request.OpRecover.Handle(c.local.Mux, c.serveRecovery)
-	request.OpRewound.Handle(c.local.Mux, c.recordRewind)
 }

@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"cmp"
@@ -15,21 +15,21 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
-// A RecoveryPlan is the state of a cluster before or after [Cluster.Recover].
-type RecoveryPlan struct {
+// A Plan is the state of a cluster before or after [Subsystem.Recover].
+type Plan struct {
 	Cluster    string
 	Generation uint64
 	// Base is the name of the survivor with the most recent log, which ends at Last.
 	Base   string
 	Last   consensus.Position
-	Voters []RecoveryVoter
+	Voters []Voter
 	// Leader is the name of a responding node that leads, "" if there is none.
 	Leader    string
 	Recovered bool
 }
 
-// A RecoveryVoter is a voter of the generation that lost its quorum.
-type RecoveryVoter struct {
+// A Voter is a voter of the generation that lost its quorum.
+type Voter struct {
 	Name          string
 	ID            segue.NodeID
 	Lost, Answers bool
@@ -37,7 +37,7 @@ type RecoveryVoter struct {
 
 // A survey is what a node knows about a recovery: its own log and the responding nodes.
 type survey struct {
-	*Recovery
+	*Directory
 
 	survivors map[segue.NodeID]local.Survivor
 	base      local.Survivor
@@ -52,37 +52,37 @@ type survey struct {
 // majority remains. Unless force is set, it also refuses if a survivor would have to exit
 // because it is ahead of every node that can lead the recovery. A lost voter that is in fact
 // running remains a second owner of its shards until it reaches a survivor.
-func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (RecoveryPlan, error) {
-	s, err := c.survey(ctx)
+func (s *Subsystem) Recover(ctx context.Context, lost []string, force bool) (Plan, error) {
+	found, err := s.survey(ctx)
 	if err != nil {
-		return RecoveryPlan{}, err
+		return Plan{}, err
 	}
 
-	ids, err := s.Find(lost)
+	ids, err := found.Find(lost)
 	if err != nil {
-		return RecoveryPlan{}, err
+		return Plan{}, err
 	}
 
-	plan := s.plan(ids)
+	plan := found.plan(ids)
 	if len(ids) == 0 {
 		return plan, nil
 	}
 
 	order := &request.RecoverBody{Generation: plan.Generation, Lost: ids, Force: force}
-	if err := s.check(order); err != nil {
-		return RecoveryPlan{}, err
+	if err := found.check(order); err != nil {
+		return Plan{}, err
 	}
 
-	if err := request.OpRecover.Tell(ctx, c.local, s.base.Node, order); err != nil {
+	if err := request.OpRecover.Tell(ctx, s.local, found.base.Node, order); err != nil {
 		if answer := new(request.RemoteError); !errors.As(err, &answer) {
 			err = fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err)
 		}
 
-		return RecoveryPlan{}, fmt.Errorf("recover on %s: %w", plan.Base, err)
+		return Plan{}, fmt.Errorf("recover on %s: %w", plan.Base, err)
 	}
 
-	if err := c.local.Machine.Until(ctx, func(t *ownership.Table) bool { return t.Generation > order.Generation }); err != nil {
-		return RecoveryPlan{}, fmt.Errorf("%s has recovered the cluster, but this node does not follow it yet: %w: %w",
+	if err := s.local.Machine.Until(ctx, func(t *ownership.Table) bool { return t.Generation > order.Generation }); err != nil {
+		return Plan{}, fmt.Errorf("%s has recovered the cluster, but this node does not follow it yet: %w: %w",
 			plan.Base, segue.ErrOutcomeUnknown, err)
 	}
 
@@ -94,17 +94,17 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 }
 
 // survey replays this node's log and asks every node in it for its position.
-func (c *Cluster) survey(ctx context.Context) (*survey, error) {
-	if !c.local.Raft.HasState() {
-		return nil, fmt.Errorf("%s has never joined the cluster; send the request to a surviving member: %w", c.cfg.Name, segue.ErrRefused)
+func (s *Subsystem) survey(ctx context.Context) (*survey, error) {
+	if !s.local.Raft.HasState() {
+		return nil, fmt.Errorf("%s has never joined the cluster; send the request to a surviving member: %w", s.cfg.Name, segue.ErrRefused)
 	}
 
-	r, err := readRecovery(c.local.ID, c.local.Raft.Recover)
+	r, err := readRecovery(s.local.ID, s.local.Raft.Recover)
 	if err != nil {
-		return nil, fmt.Errorf("read the log of %s: %w", c.cfg.Name, err)
+		return nil, fmt.Errorf("read the log of %s: %w", s.cfg.Name, err)
 	}
 
-	s := &survey{Recovery: r, survivors: map[segue.NodeID]local.Survivor{}}
+	found := &survey{Directory: r, survivors: map[segue.NodeID]local.Survivor{}}
 
 	var (
 		asking sync.WaitGroup
@@ -113,32 +113,32 @@ func (c *Cluster) survey(ctx context.Context) (*survey, error) {
 
 	for _, id := range r.nodes() {
 		asking.Go(func() {
-			if v, ok := c.probeSurvivor(ctx, id); ok {
+			if v, ok := s.probeSurvivor(ctx, id); ok {
 				mu.Lock()
 				defer mu.Unlock()
 
-				s.survivors[id] = v
+				found.survivors[id] = v
 			}
 		})
 	}
 
 	asking.Wait()
 
-	for id, v := range s.survivors {
-		if m, member := r.Table.Members[id]; member && (!m.Fenced || m.Durable) && v.Compare(&s.base) > 0 {
-			s.base = v
+	for id, v := range found.survivors {
+		if m, member := r.Table.Members[id]; member && (!m.Fenced || m.Durable) && v.Compare(&found.base) > 0 {
+			found.base = v
 		}
 	}
 
-	if s.base.End == (consensus.Position{}) {
+	if found.base.End == (consensus.Position{}) {
 		return nil, fmt.Errorf("no responding member can lead a recovery: %w", segue.ErrRefused)
 	}
 
-	return s, nil
+	return found, nil
 }
 
-func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (local.Survivor, bool) {
-	status, err := c.local.StatusOf(ctx, id)
+func (s *Subsystem) probeSurvivor(ctx context.Context, id segue.NodeID) (local.Survivor, bool) {
+	status, err := s.local.StatusOf(ctx, id)
 	if err != nil || status.Node != id {
 		return local.Survivor{}, false
 	}
@@ -146,20 +146,20 @@ func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (local.Sur
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 
-	end, _ := request.OpLogEnd.Ask(ctx, c.local, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
+	end, _ := request.OpLogEnd.Ask(ctx, s.local, id, &struct{}{}) // on failure end is zero, so the recovery will not start from its log
 
 	return local.Survivor{Status: status, End: consensus.Position(end)}, true
 }
 
-func (s *survey) plan(lost []segue.NodeID) RecoveryPlan {
-	p := RecoveryPlan{Cluster: s.Table.Cluster, Generation: s.Table.Generation, Base: s.base.Name, Last: s.base.End, Leader: s.leader()}
+func (s *survey) plan(lost []segue.NodeID) Plan {
+	p := Plan{Cluster: s.Table.Cluster, Generation: s.Table.Generation, Base: s.base.Name, Last: s.base.End, Leader: s.leader()}
 
 	for _, id := range s.Voters {
 		_, answers := s.survivors[id]
-		p.Voters = append(p.Voters, RecoveryVoter{Name: s.Name(id), ID: id, Lost: slices.Contains(lost, id), Answers: answers})
+		p.Voters = append(p.Voters, Voter{Name: s.Name(id), ID: id, Lost: slices.Contains(lost, id), Answers: answers})
 	}
 
-	slices.SortFunc(p.Voters, func(a, b RecoveryVoter) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(p.Voters, func(a, b Voter) int { return cmp.Compare(a.Name, b.Name) })
 
 	return p
 }
@@ -199,32 +199,32 @@ func (s *survey) check(b *request.RecoverBody) error {
 }
 
 // serveRecovery handles [request.OpRecover].
-func (c *Cluster) serveRecovery(ctx context.Context, from segue.NodeID, b *request.RecoverBody) (*request.LogEndBody, error) {
-	if err := c.refound(ctx, b); err != nil {
+func (s *Subsystem) serveRecovery(ctx context.Context, from segue.NodeID, b *request.RecoverBody) (*request.LogEndBody, error) {
+	if err := s.refound(ctx, b); err != nil {
 		return nil, err
 	}
 
-	return c.local.ServeLogEnd(ctx, from, &struct{}{})
+	return s.local.ServeLogEnd(ctx, from, &struct{}{})
 }
 
 // refound makes this node the only voter of the next generation. It repeats all checks,
 // because it may see other nodes than the sender did.
-func (c *Cluster) refound(ctx context.Context, b *request.RecoverBody) error {
-	s, err := c.survey(ctx)
+func (s *Subsystem) refound(ctx context.Context, b *request.RecoverBody) error {
+	found, err := s.survey(ctx)
 	if err != nil {
 		return err
 	}
 
-	if err := s.check(b); err != nil {
+	if err := found.check(b); err != nil {
 		return err
 	}
 
-	if s.base.Node != c.local.ID {
-		return fmt.Errorf("%s has a more recent log; send the request to that node: %w", s.base.Name, segue.ErrRefused)
+	if found.base.Node != s.local.ID {
+		return fmt.Errorf("%s has a more recent log; send the request to that node: %w", found.base.Name, segue.ErrRefused)
 	}
 
-	others, image := s.next(b.Lost)
-	c.cfg.Logger.WarnContext(ctx, "recovering from the loss of a quorum", "generation", image.Table.Generation, "lost", b.Lost)
+	others, image := found.next(b.Lost)
+	s.cfg.Logger.WarnContext(ctx, "recovering from the loss of a quorum", "generation", image.Table.Generation, "lost", b.Lost)
 
-	return c.local.Raft.Refound(ctx, s.raft, others, image)
+	return s.local.Raft.Refound(ctx, found.raft, others, image)
 }

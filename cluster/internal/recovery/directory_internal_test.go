@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"testing"
@@ -24,7 +24,7 @@ func TestRecoveredLogMayBeBehind(t *testing.T) {
 		{"one of three voters", []segue.NodeID{a, b, c}, true},
 		{"no voter", []segue.NodeID{b}, true},
 	} {
-		if got := (&Recovery{Node: a, Voters: tt.voters}).behind(); got != tt.want {
+		if got := (&Directory{Node: a, Voters: tt.voters}).behind(); got != tt.want {
 			t.Errorf("%s: behind() = %v, want %v", tt.name, got, tt.want)
 		}
 	}

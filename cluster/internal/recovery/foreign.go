@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"context"
@@ -17,17 +17,17 @@ const (
 
 // Conflict describes a second cluster with this one's name and cookie that any member has
 // met within [gossip.ForeignRetention]. It returns nil if there is none.
-func (c *Cluster) Conflict() error {
-	if why := c.local.Yielding(); why != nil {
+func (s *Subsystem) Conflict() error {
+	if why := s.local.Yielding(); why != nil {
 		return why
 	}
 
-	if others := c.local.Gossip.ForeignClusters(); len(others) > 0 {
+	if others := s.local.Gossip.ForeignClusters(); len(others) > 0 {
 		return fmt.Errorf("a second cluster has the same name and cookie: %s at %s belongs to cluster %x, this node to %x; %s",
-			others[0].Member, others[0].Addr, others[0].ID, c.local.Gossip.Meta().Cluster, local.ForeignRemedy)
+			others[0].Member, others[0].Addr, others[0].ID, s.local.Gossip.Meta().Cluster, local.ForeignRemedy)
 	}
 
-	for _, m := range c.local.Gossip.Members() {
+	for _, m := range s.local.Gossip.Members() {
 		if local.InCluster(m) && m.Meta.Flags.Has(gossip.FlagConflict) {
 			return fmt.Errorf("a second cluster has the same name and cookie: the status and log of %s identify it; %s",
 				m.Name, local.ForeignRemedy)
@@ -39,24 +39,24 @@ func (c *Cluster) Conflict() error {
 
 // watchConditions publishes the gossip flags that no event announces, and logs contact with a second cluster, until
 // ctx is done.
-func (c *Cluster) watchConditions(ctx context.Context) {
+func (s *Subsystem) watchConditions(ctx context.Context) {
 	var (
 		logged  time.Time
 		yielded bool
 	)
 
 	for clock.Pause(ctx, foreignCheckEvery) {
-		c.local.Yielder.Observe()
-		c.local.Yielder.Decide()
-		c.local.RefreshMeta()
+		s.local.Yielder.Observe()
+		s.local.Yielder.Decide()
+		s.local.RefreshMeta()
 
-		yields := c.local.Yielding() != nil
-		met := yields || len(c.local.Gossip.ForeignClusters()) > 0
+		yields := s.local.Yielding() != nil
+		met := yields || len(s.local.Gossip.ForeignClusters()) > 0
 
 		if met && (yields != yielded || time.Since(logged) >= foreignLogEvery) {
 			logged, yielded = time.Now(), yields
 
-			c.cfg.Logger.ErrorContext(ctx, "second cluster detected", "err", c.Conflict())
+			s.cfg.Logger.ErrorContext(ctx, "second cluster detected", "err", s.Conflict())
 		}
 	}
 }

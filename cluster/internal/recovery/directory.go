@@ -1,4 +1,4 @@
-package cluster
+package recovery
 
 import (
 	"context"
@@ -20,11 +20,11 @@ import (
 // lostDialTimeout limits the attempt to connect to a node that is supposed to be lost.
 const lostDialTimeout = 2 * time.Second
 
-// A Recovery restores a cluster after the permanent loss of a majority of voters. It rewrites
+// A Directory restores a cluster after the permanent loss of a majority of voters. It rewrites
 // the data directory of a stopped node, which becomes the only voter of the next generation.
 // Running nodes follow it and keep their state, unless their log is more recent.
-// [Cluster.Recover] does the same on a running node.
-type Recovery struct {
+// [Subsystem.Recover] does the same on a running node.
+type Directory struct {
 	// Table is the ownership table in the directory. It must not be modified.
 	Table *ownership.Table
 	// Node is the directory's node. Voters lists all voters, including that one.
@@ -39,9 +39,9 @@ type Recovery struct {
 	past  fsm.Metadata
 }
 
-// OpenRecovery reads a data directory and changes nothing. The caller must call
+// Open reads a data directory and changes nothing. The caller must call
 // Close.
-func OpenRecovery(dir string, logger *slog.Logger) (*Recovery, error) {
+func Open(dir string, logger *slog.Logger) (*Directory, error) {
 	if !consensus.Exists(dir) { // openStore would create it
 		return nil, fmt.Errorf("data directory %s contains no node data: %w", dir, segue.ErrRefused)
 	}
@@ -64,7 +64,7 @@ func OpenRecovery(dir string, logger *slog.Logger) (*Recovery, error) {
 }
 
 // readRecovery builds the table that results from a node's whole log.
-func readRecovery(node segue.NodeID, replay func(consensus.Machine) (*consensus.Recovery, error)) (*Recovery, error) {
+func readRecovery(node segue.NodeID, replay func(consensus.Machine) (*consensus.Recovery, error)) (*Directory, error) {
 	m := fsm.New(fsm.Hooks{})
 
 	found, err := replay(m)
@@ -78,7 +78,7 @@ func readRecovery(node segue.NodeID, replay func(consensus.Machine) (*consensus.
 		return nil, fmt.Errorf("the cluster was never formed: %w", segue.ErrRefused)
 	}
 
-	r := &Recovery{Table: m.Table(), Node: node, Last: found.Last, raft: found, past: m.Image().Metadata}
+	r := &Directory{Table: m.Table(), Node: node, Last: found.Last, raft: found, past: m.Image().Metadata}
 
 	for _, s := range found.Servers {
 		if s.Voter {
@@ -90,7 +90,7 @@ func readRecovery(node segue.NodeID, replay func(consensus.Machine) (*consensus.
 }
 
 // Name returns the name of a node, or its ID if it never joined.
-func (r *Recovery) Name(id segue.NodeID) string {
+func (r *Directory) Name(id segue.NodeID) string {
 	if m, ok := r.Table.Members[id]; ok {
 		return m.Name
 	}
@@ -99,7 +99,7 @@ func (r *Recovery) Name(id segue.NodeID) string {
 }
 
 // nodes returns the members and the voters that never became members.
-func (r *Recovery) nodes() []segue.NodeID {
+func (r *Directory) nodes() []segue.NodeID {
 	ids := local.SortedIDs(r.Table.Members)
 
 	for _, id := range r.Voters {
@@ -113,7 +113,7 @@ func (r *Recovery) nodes() []segue.NodeID {
 
 // Find returns the IDs of nodes that are given by name or ID. A name stands for every
 // member that has it. The error for an unknown node matches [segue.ErrNotFound].
-func (r *Recovery) Find(refs []string) ([]segue.NodeID, error) {
+func (r *Directory) Find(refs []string) ([]segue.NodeID, error) {
 	var ids []segue.NodeID
 
 	for _, ref := range refs {
@@ -140,11 +140,11 @@ func (r *Recovery) Find(refs []string) ([]segue.NodeID, error) {
 }
 
 // Close releases the directory.
-func (r *Recovery) Close() error { return r.store.Close() }
+func (r *Directory) Close() error { return r.store.Close() }
 
 // Answers reports whether a node's last known address accepts connections, possibly from
 // another program.
-func (r *Recovery) Answers(ctx context.Context, id segue.NodeID) bool {
+func (r *Directory) Answers(ctx context.Context, id segue.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, lostDialTimeout)
 	defer cancel()
 
@@ -160,7 +160,7 @@ func (r *Recovery) Answers(ctx context.Context, id segue.NodeID) bool {
 
 // Needed returns an error that matches [segue.ErrRefused] if the cluster still has a quorum
 // without the lost voters.
-func (r *Recovery) Needed(lost []segue.NodeID) error {
+func (r *Directory) Needed(lost []segue.NodeID) error {
 	left := slices.DeleteFunc(slices.Clone(r.Voters), func(id segue.NodeID) bool { return slices.Contains(lost, id) })
 
 	switch n := len(r.Voters); {
@@ -177,7 +177,7 @@ func (r *Recovery) Needed(lost []segue.NodeID) error {
 // behind reports whether the other voters form a majority, and so may have committed entries that this directory
 // lacks. Such an entry may record a shard's first process, so the recovered cluster must not assume that any shard
 // was never used.
-func (r *Recovery) behind() bool {
+func (r *Directory) behind() bool {
 	others := len(r.Voters)
 	if slices.Contains(r.Voters, r.Node) {
 		others--
@@ -189,7 +189,7 @@ func (r *Recovery) behind() bool {
 // Write starts the next generation without the lost nodes. If one of them is in fact running
 // and reaches others, there are two clusters, and processes with two owners, until it learns
 // of the new generation.
-func (r *Recovery) Write(lost []segue.NodeID) error {
+func (r *Directory) Write(lost []segue.NodeID) error {
 	if err := r.Needed(lost); err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (r *Recovery) Write(lost []segue.NodeID) error {
 }
 
 // next returns the first snapshot of the next generation, and the nodes that receive it.
-func (r *Recovery) next(lost []segue.NodeID) (others []segue.NodeID, image fsm.Image) {
+func (r *Directory) next(lost []segue.NodeID) (others []segue.NodeID, image fsm.Image) {
 	t := r.Table.Clone()
 	t.Refound(r.raft.Next(), ownership.Base(r.Last), lost)
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/recovery"
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
 
@@ -23,4 +24,12 @@ func StoredName(dataDir string, logger *slog.Logger) (string, error) {
 	}
 
 	return m.Table().Cluster, nil
+}
+
+// A Recovery restores a cluster from the data directory of a stopped node, after the permanent loss of a majority of voters.
+type Recovery = recovery.Directory
+
+// OpenRecovery reads a data directory and changes nothing. The caller must close the result.
+func OpenRecovery(dir string, logger *slog.Logger) (*Recovery, error) {
+	return recovery.Open(dir, logger)
 }
