@@ -169,3 +169,6 @@ func (c *Cluster) Parked() int {
 
 	return 0
 }
+
+// Located returns a view of t that tells which failure domains nodes share.
+func (c *Cluster) Located(t *ownership.Table) *ownership.Table { return c.local.Located(t) }

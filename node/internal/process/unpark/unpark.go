@@ -31,6 +31,7 @@ type Cluster interface {
 	Restricted() map[segue.NodeID]ownership.Profile
 	Survey(ctx context.Context) []membership.Member
 	Table(view func(*ownership.Table))
+	Located(t *ownership.Table) *ownership.Table
 	Propose(ctx context.Context, cmd ownership.Command) (ownership.Result, error)
 }
 
@@ -127,7 +128,7 @@ func (s *Service) survey(ctx context.Context) *survey {
 	s.Cluster.Table(func(t *ownership.Table) {
 		_, rolling := t.Active()
 		if parked := s.census(t); len(parked) > 0 && !rolling && !t.Members[s.Cluster.ID()].Draining {
-			found = &survey{table: t.Clone(), parked: parked, processes: map[segue.ShardID]int{}}
+			found = &survey{table: s.Cluster.Located(t).Clone(), parked: parked, processes: map[segue.ShardID]int{}}
 		}
 	})
 
