@@ -85,17 +85,15 @@ func (l Load) level(t *ownership.Table, hosts, targets []segue.NodeID) (moves []
 	return moves
 }
 
-// movable returns, for each serving host, its shards that have no assignment, session or hold, and whose mirror is not being
-// replaced: the replacement suits only the present owner.
+// movable returns, for each serving host, its shards that have no assignment, session or hold.
 func movable(t *ownership.Table, hosts []segue.NodeID) map[segue.NodeID][]segue.ShardID {
 	of := map[segue.NodeID][]segue.ShardID{}
 
 	for i := range t.Shards {
 		s := &t.Shards[i]
 		idle := s.Assigned.IsZero() && s.Session.ID == 0 && s.Hold.Reason == ""
-		replaced := s.Mirror.Session != 0 && cmp.Or(s.AssignedMirror, s.Mirror.Node) != s.Mirror.Node
 
-		if idle && !replaced && slices.Contains(hosts, s.Owner) && t.Serves(s.Owner, s.OwnerInc) {
+		if idle && slices.Contains(hosts, s.Owner) && t.Serves(s.Owner, s.OwnerInc) {
 			of[s.Owner] = append(of[s.Owner], segue.ShardID(i))
 		}
 	}

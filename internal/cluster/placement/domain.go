@@ -55,16 +55,16 @@ func Route(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) []segue
 	return prefer(Farthest(t, s.Owner, stopovers), func(id segue.NodeID) bool { return id == s.Mirror.Node })
 }
 
-// improvable reports whether a shard is [misdirected], and has a better route to hosts since a failover or a join.
+// improvable reports whether a shard that is [misdirected] has a better route to hosts, as after a failover or a join.
 func improvable(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) bool {
-	return misdirected(t, s) && slices.ContainsFunc(Route(t, s, hosts), func(to segue.NodeID) bool {
+	return slices.ContainsFunc(Route(t, s, hosts), func(to segue.NodeID) bool {
 		return t.Overlap(s.Owner, to) < t.Overlap(s.Owner, s.Assigned)
 	})
 }
 
 // misdirected reports whether the move of a shard would weaken its protection, and can still take another route.
 func misdirected(t *ownership.Table, s *ownership.Shard) bool {
-	begun := s.Session.ID != 0 || s.Assigned == s.AssignedMirror || s.Assigned == s.Mirror.Node
+	begun := s.Session.ID != 0 || s.Assigned == cmp.Or(s.Mirror.Node, s.AssignedMirror) // the table has no mirror during a switch
 
 	return !begun && s.Cause != ownership.CauseStop && !protects(t, s, s.Assigned)
 }

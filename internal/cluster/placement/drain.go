@@ -37,12 +37,13 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 			// The shard belongs to a previous incarnation, so this one cannot hand it off.
 		case s.Owner == node && s.Hold.Reason != "":
 			d.held(id, s)
-		case s.Owner == node && slices.Contains(d.peers, s.Assigned): // perhaps after a hold, so the release must not change
-			if improvable(heirs, s, d.peers) {
-				d.move(id, d.peers)
-			}
-		case s.Owner == node && (!slices.Contains(d.any, s.Assigned) || improvable(heirs, s, d.fallbackHosts)):
+		case s.Owner == node && !slices.Contains(d.any, s.Assigned):
 			d.move(id, d.fallbackHosts)
+		case s.Owner == node && misdirected(t, s):
+			// Keep the target's release, because the shard may have failed to move to another.
+			if hosts := Hosts(heirs, OfRelease(t.Members[s.Assigned].Release)); improvable(heirs, s, hosts) {
+				d.move(id, hosts)
+			}
 		case s.Owner != node && s.Assigned == node && (!t.Members[s.Owner].Draining || len(d.any) == 0):
 			// Cancel the move to this node. A draining owner redirects it instead, if there is another host.
 			d.back = append(d.back, ownership.Move{Shard: id})

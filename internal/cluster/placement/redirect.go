@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -22,10 +23,15 @@ func Redirect(t *ownership.Table) []ownership.Command {
 		switch declined := !accepts(t, s.Assigned); {
 		case s.Assigned.IsZero() || s.Hold.Reason != "" || (!declined && !misdirected(t, s)):
 		case s.Mirror.Node == s.Assigned: // the target already holds the state
-		case s.Cause == ownership.CauseNone, declined && StopsOver(s):
+		case s.Cause == ownership.CauseNone, StopsOver(s) && (declined || !active):
 			cancelled = append(cancelled, ownership.Move{Shard: id})
-		case active && s.Cause == ownership.CauseRollout && s.Rollout == ro.Revision:
-			hosts := withHeadroom(t, Eligible(t, OfRelease(t.Members[s.Assigned].Release)))
+		case StopsOver(s), active && s.Cause == ownership.CauseRollout && s.Rollout == ro.Revision:
+			release := t.Members[s.Assigned].Release
+			if StopsOver(s) {
+				release = direction(ro)
+			}
+
+			hosts := withHeadroom(t, Eligible(t, OfRelease(release)))
 			if len(hosts) > 0 && (declined || improvable(t, s, hosts)) {
 				to, _ := load.Take(Route(t, s, hosts))
 				redirected = append(redirected, ownership.Move{Shard: id, To: to})
@@ -33,7 +39,30 @@ func Redirect(t *ownership.Table) []ownership.Command {
 		}
 	}
 
-	return append(reassign(cancelled, ownership.CauseNone, nil), RolloutMoves(t, ro, redirected)...)
+	return slices.Concat(withdrawMirrors(t), reassign(cancelled, ownership.CauseNone, nil), RolloutMoves(t, ro, redirected))
+}
+
+// withdrawMirrors returns the command that replaces each assigned mirror that would outlast a move and is too close to its target.
+// The new owner could otherwise pair with it before [Mirrors] runs. An owner that still has to replace its mirror does this itself.
+func withdrawMirrors(t *ownership.Table) []ownership.Command {
+	var moves []ownership.Move
+
+	for id, s := range t.All() {
+		to := Holder(s)
+		if to == s.Owner || to == s.AssignedMirror || cmp.Or(s.Mirror.Node, to) != to {
+			continue
+		}
+
+		if receives(new(t.Members[to])) && t.Overlap(to, s.AssignedMirror) > t.Overlap(to, s.Owner) {
+			moves = append(moves, ownership.Move{Shard: id, To: to})
+		}
+	}
+
+	if len(moves) == 0 {
+		return nil
+	}
+
+	return []ownership.Command{ownership.AssignMirror{Moves: moves}}
 }
 
 // RolloutMoves returns the commands that make moves for a rollout. A move to a stopover names no revision, so that the

@@ -173,6 +173,7 @@ func (s *site) round(nth int) {
 
 	for i := 0; i < len(s.table.Shards); i += nth {
 		s.work(segue.ShardID(i))
+		s.work(segue.ShardID(i)) // a new owner may be faster than the leader
 	}
 
 	for _, id := range s.members() {
@@ -316,6 +317,19 @@ func TestShedStopsOver(t *testing.T) {
 	if i := slices.IndexFunc(s.table.Shards, func(row ownership.Shard) bool { return row.Owner == low || row.Mirror.Node == low }); i >= 0 {
 		t.Errorf("the node keeps a copy of shard %d: %+v", i, s.table.Shards[i])
 	}
+}
+
+// An owner stops while its mirrors move to a neighbour of the mirror. A swap would leave that neighbour assigned.
+func TestDrainWithdrawsReplacement(t *testing.T) {
+	s := grown(t, 2)
+	owner, low := s.members()[0], s.members()[1]
+	s.add(old, 1)
+	s.press(low, true)
+	s.lead()
+	s.press(low, false)
+	s.stop(owner)
+	s.add(old, 0)
+	s.rest()
 }
 
 // A new node stops during the bake, and its only peer is on the same machine.
