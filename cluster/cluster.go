@@ -74,7 +74,7 @@ func New(cfg Config) (*Cluster, error) {
 func (c *Cluster) Close() error { return c.local.Close() }
 
 // Run participates in the cluster until ctx is done, and returns after its goroutines have
-// exited. It does not hand off shards: call [joinleave.Subsystem.Leave] first. It may be called only once.
+// exited. It does not hand off shards: call Leave first. It may be called only once.
 func (c *Cluster) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

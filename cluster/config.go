@@ -16,7 +16,7 @@ const (
 	DefaultShards       = local.DefaultShards
 )
 
-// ErrOlderVersion is part of [joinleave.Subsystem.Waiting] while a node of an older version of Segue runs.
+// ErrOlderVersion is part of Waiting while a node of an older version of Segue runs.
 const ErrOlderVersion = local.ErrOlderVersion
 
 // Electable reports whether n is a valid number of voters.

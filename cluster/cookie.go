@@ -112,7 +112,8 @@ func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *request.
 			return n
 		}
 
-		if again := errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrOutcomeUnknown); !again || !clock.Pause(ctx, local.RetryPause) {
+		again := errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrOutcomeUnknown)
+		if !again || !clock.Pause(ctx, local.RetryPause) {
 			return cookie.Node{Problem: err.Error()}
 		}
 	}

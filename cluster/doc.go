@@ -7,7 +7,8 @@
 //	rollout, placement, voters   the leader's decisions (pure)
 //	identity    authentication
 //
-// A [Cluster] connects them over one TLS port. It is independent of handoffs: package node
+// Six subsystems in cluster/internal drive them, over one TLS port; see ARCHITECTURE.md. A [Cluster] assembles those, and has the
+// exported methods of the subsystems joinleave, leader and recovery. It is independent of handoffs: package node
 // connects it with package handoff.
 //
 // Unsupported: any release may change this package. Services use package node.

@@ -32,7 +32,9 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 		return nil
 	}
 
-	release, err := request.OpClaim.Ask(ctx, j.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage})
+	claim := &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage}
+
+	release, err := request.OpClaim.Ask(ctx, j.local, leader, claim)
 	if errors.Is(err, segue.ErrUnsupported) {
 		return j.avoidPreviousVersion()
 	}
@@ -43,7 +45,8 @@ func (j *joiner) claimName(ctx context.Context, leader segue.NodeID) error {
 			return fmt.Errorf("read the builds of earlier clusters from the store: %w", unread)
 		}
 
-		release, err = request.OpClaim.Ask(ctx, j.local, leader, &request.ClaimBody{Claim: j.cfg.Claim, Storage: j.cfg.Storage, Read: true, Former: former})
+		claim.Read, claim.Former = true, former
+		release, err = request.OpClaim.Ask(ctx, j.local, leader, claim)
 	}
 
 	return j.acceptName(release, err)
@@ -103,7 +106,7 @@ func (j *joiner) completeClaim(ctx context.Context) error {
 	return nil
 }
 
-// checkVersions stands in for [leader.Subsystem.awaitOlderMembers] unless a node of this version leads. Gossip cannot tell whether an
+// checkVersions stands in for the leader's check of older members unless a node of this version leads. Gossip cannot tell whether an
 // older node is a member, so each one that runs keeps this node from joining or forming a cluster.
 func (j *joiner) checkVersions(ctx context.Context) error {
 	if slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {

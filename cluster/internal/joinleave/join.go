@@ -21,8 +21,8 @@ import (
 
 const enterEvery = 100 * time.Millisecond // interval between attempts to join
 
-// A joiner takes a node from its start to membership, by joining a cluster or by forming one. [leader.Subsystem.admit] is
-// the leader's side.
+// A joiner takes a node from its start to membership, by joining a cluster or by forming one. Package leader
+// has the other side.
 type joiner struct {
 	*Subsystem
 	gossip *gossip.Gossip

@@ -300,7 +300,7 @@ func (s *Subsystem) drained(ctx context.Context) error {
 	}
 }
 
-// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. [leader.readmit] can
+// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. The leader can
 // clear it, because it cannot tell the node's own mark from that of an unfinished reservation.
 func keepMark(ctx context.Context, log notes.Log, mark ownership.Drain, index uint64) {
 	removed := func(t *ownership.Table) bool {

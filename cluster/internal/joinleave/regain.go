@@ -89,7 +89,8 @@ func (s *Subsystem) restarting() (restarting bool) {
 
 	s.local.Machine.View(func(t *ownership.Table) {
 		for id, row := range t.All() {
-			restarting = restarting || (row.Owner == s.local.ID && row.OwnerInc != inc) || (t.FormerMirrorOf(id) == s.local.ID && running[row.Owner])
+			former := row.Owner == s.local.ID && row.OwnerInc != inc
+			restarting = restarting || former || (t.FormerMirrorOf(id) == s.local.ID && running[row.Owner])
 		}
 	})
 

@@ -82,7 +82,7 @@ func (s *Subsystem) StrandsMembers() bool {
 }
 
 // Resign ends a stop for which [Subsystem.Leave] failed. It passes this node's vote on, and
-// tells the leader to reserve the node's shards if [Cluster.Returns] was called, or else
+// tells the leader to reserve the node's shards if it stops with a checkpoint, or else
 // to reassign them. The node must have stopped serving. If no member remains, or it has
 // not rejoined, it keeps its vote for its next start.
 func (s *Subsystem) Resign(ctx context.Context) error {

@@ -110,8 +110,10 @@ func (s *Subsystem) lead(ctx context.Context) {
 	defer background.Wait()
 	defer cancel()
 
-	w := &work{Subsystem: s, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
-	w.confirmed = member
+	w := &work{
+		Subsystem: s, confirmed: member,
+		fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{},
+	}
 	tick := time.NewTicker(dutyEvery)
 
 	defer tick.Stop()

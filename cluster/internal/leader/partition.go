@@ -160,7 +160,9 @@ func (s *Subsystem) lasting(heirs []segue.NodeID) []segue.NodeID {
 
 // isStopping reports whether gossip shows that a node was told to stop.
 func (s *Subsystem) isStopping(id segue.NodeID) bool {
-	return slices.ContainsFunc(s.local.Gossip.Members(), func(g gossip.Member) bool { return g.Node == id && g.Status == gossip.StatusLeaving })
+	return slices.ContainsFunc(s.local.Gossip.Members(), func(g gossip.Member) bool {
+		return g.Node == id && g.Status == gossip.StatusLeaving
+	})
 }
 
 // sickAmongHealthy reports whether this node is sick, while the healthy voters are a majority and can elect without it.

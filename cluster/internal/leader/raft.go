@@ -108,7 +108,7 @@ func (s *Subsystem) transfer(ctx context.Context, _ segue.NodeID, to *request.No
 		return err
 	}
 
-	successors := slices.DeleteFunc(servers, func(server ServerView) bool { return !server.Voter || !server.Answers || server.ID == s.local.ID })
+	successors := slices.DeleteFunc(servers, func(v ServerView) bool { return !v.Voter || !v.Answers || v.ID == s.local.ID })
 	if len(successors) == 0 {
 		return fmt.Errorf("no other voter is reachable: %w", segue.ErrRefused)
 	}

@@ -81,7 +81,7 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 
 	// A stopping leader records that it is about to fence a member that may still be running. It does so before
 	// proposing any command: the first can leave no host to drain to, which ends this node's drain, and its
-	// shutdown then reads the record in [Cluster.StrandsMembers].
+	// shutdown then reads the record to learn whether it strands members.
 	for id, known := range ev.Members {
 		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned || t.Members[id].Fenced
 		if known.Expired != "" && !ended {

@@ -104,7 +104,8 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 
 	v.live.Judge(func(j *fitness.Judge, t *ownership.Table) { v.verdicts = j.Polled(t, polls, even, time.Now()) })
 
-	view.Now, view.Progress, view.Verdicts = time.Now(), v.progress, v.verdicts
+	view.Now = time.Now()
+	view.Progress, view.Verdicts = v.progress, v.verdicts
 
 	v.local.Machine.View(func(t *ownership.Table) { view.Table = v.live.Profiles.Annotate(t.Clone()) })
 	v.adjustTime(ctx, &view)
@@ -228,7 +229,8 @@ func (v *votersWork) poll(ctx context.Context, view *voters.View, even bool) map
 			mu.Lock()
 			defer mu.Unlock()
 
-			answers[id], polls[id], writes[id] = p, found, status.SlowestWrite
+			answers[id], polls[id] = p, found
+			writes[id] = status.SlowestWrite
 		})
 	}
 

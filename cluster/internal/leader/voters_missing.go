@@ -55,7 +55,8 @@ func (v *votersWork) search(ctx context.Context, view *voters.View, voter segue.
 		}
 
 		wg.Go(func() {
-			if a, err := request.OpMissing.Ask(ctx, v.local, s.ID, &request.MissingRequest{Node: voter}); err == nil && a.For >= v.cfg.FenceAfter.Milliseconds() {
+			a, err := request.OpMissing.Ask(ctx, v.local, s.ID, &request.MissingRequest{Node: voter})
+			if err == nil && a.For >= v.cfg.FenceAfter.Milliseconds() {
 				missing.Store(true)
 			}
 		})

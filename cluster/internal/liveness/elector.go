@@ -84,7 +84,8 @@ func (e elector) replace(ctx context.Context, leader segue.NodeID, term uint64, 
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
 	defer cancel()
 
-	err := request.OpCampaign.Tell(ctx, e.local, willing[0].Node, &request.CampaignBody{Term: term}) // every other voter would accept its log
+	// Every other voter would accept its log.
+	err := request.OpCampaign.Tell(ctx, e.local, willing[0].Node, &request.CampaignBody{Term: term})
 	e.cfg.Logger.DebugContext(ctx, "requested an early election", "candidate", willing[0].Name, "term", term, "err", err)
 }
 

@@ -135,8 +135,8 @@ func (l *Leases) confirmBatch(ctx context.Context) {
 // joinCommits is the time that a joining node may take to catch up with the log, in commits.
 const joinCommits = 3
 
-// serveJoining handles [request.OpJoining] on the leader. A node whose disk is far slower than all others is suspended nonetheless, so that no
-// shard or mirror waits for it.
+// serveJoining handles [request.OpJoining] on the leader. A node whose disk is far slower than all others is suspended nonetheless,
+// so that no shard or mirror waits for it.
 func (s *Subsystem) serveJoining(_ context.Context, from segue.NodeID, b *request.NodeBody) error {
 	patience := s.cfg.Lease + joinCommits*local.AllowanceFor(s.local.Disks.SlowestBesides(from))
 
@@ -167,7 +167,8 @@ func (s *Subsystem) grantFor(ctx context.Context, to segue.NodeID, b *request.Re
 		local.Wake(s.Changed) // takeovers and new mirrors wait for the first reports
 	}
 
-	g := &request.GrantBody{After: after, FenceAfter: s.cfg.FenceAfter.Milliseconds(), Restricted: s.restrictedMembers(), Time: s.cfg.Time.Read()}
+	g := &request.GrantBody{After: after, FenceAfter: s.cfg.FenceAfter.Milliseconds(), Time: s.cfg.Time.Read()}
+	g.Restricted = s.restrictedMembers()
 	g.SlowestWrite, g.Yield = s.local.Disks.Slowest.Load(), s.yieldOf(to, b.Counts)
 	s.local.Machine.View(func(t *ownership.Table) { g.Parked = s.Profiles.parked(t) })
 

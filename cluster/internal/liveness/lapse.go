@@ -105,7 +105,9 @@ func (s *Subsystem) yieldOf(owner segue.NodeID, counts []request.CountBody) (y r
 	s.local.Machine.View(func(t *ownership.Table) {
 		for i := range t.Shards {
 			id, row := segue.ShardID(i), &t.Shards[i]
-			if row.Owner == owner && ((row.Mirror.Session != 0 && t.Serves(row.Mirror.Node, row.Mirror.Inc)) || s.local.Machine.Switching(id)) {
+			mirrored := row.Mirror.Session != 0 && t.Serves(row.Mirror.Node, row.Mirror.Inc)
+
+			if row.Owner == owner && (mirrored || s.local.Machine.Switching(id)) {
 				y.Possible, y.Unreported = true, y.Unreported || !listed[id]
 			}
 		}

@@ -62,7 +62,8 @@ func (s *Subsystem) awaitJoin(ctx context.Context) bool {
 
 		if leader, led := s.local.Raft.Leader(); led && s.local.Disks.Own() >= local.SlowWrite {
 			ask, cancel := context.WithTimeout(ctx, local.AskTimeout)
-			_ = request.OpJoining.Tell(ask, s.local, leader, &request.NodeBody{Node: s.local.ID, Start: s.local.Start}) // at worst, the node is suspended and resumed
+			self := &request.NodeBody{Node: s.local.ID, Start: s.local.Start}
+			_ = request.OpJoining.Tell(ask, s.local, leader, self) // at worst, the node is suspended and resumed
 
 			cancel()
 		}

@@ -41,7 +41,8 @@ func (s *Subsystem) watchRemoval(ctx context.Context) {
 
 // removed stops this node, and reports true, if err is the leader's response that it was fenced.
 func (s *Subsystem) removed(err error) bool {
-	if answer := new(request.RemoteError); !errors.As(err, &answer) || !errors.Is(answer, segue.ErrFenced) || s.local.Stop.Load().MayBeGone() {
+	answer, ok := errors.AsType[*request.RemoteError](err)
+	if !ok || !errors.Is(answer, segue.ErrFenced) || s.local.Stop.Load().MayBeGone() {
 		return false
 	}
 

@@ -55,7 +55,7 @@ func (n *Node) advertisedDataPort() uint16 {
 	return n.BoundData().Port()
 }
 
-// AdvertisedAddr returns the gossip address that peers are told, "" before [Cluster.Run]
+// AdvertisedAddr returns the gossip address that peers are told, "" before gossip
 // has determined it.
 func (n *Node) AdvertisedAddr() string { return n.Addrs().Gossip }
 

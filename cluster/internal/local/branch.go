@@ -192,7 +192,7 @@ func (b *Branch) Incumbent(id segue.NodeID) (gossip.Member, bool) {
 }
 
 // duplicate refuses a second run of a member that is live at another address. The peer may only ask to join, which
-// [Cluster.twin] decides.
+// the leader decides.
 func (b *Branch) duplicate(proto string, peer *transport.Intro, s *branchReport) error {
 	if s.Addr == "" || (proto != transport.Raft && !s.Leased) {
 		return nil

@@ -38,12 +38,12 @@ const (
 	DefaultShards       = ownership.DefaultShards
 )
 
-// Config configures a [Cluster]. A zero optional field selects the default named in its
+// Config configures the control plane. A zero optional field selects the default named in its
 // comment.
 type Config struct {
 	// Name of this node. Required.
 	Name segue.NodeName
-	// Claim identifies the node's build. If the cluster knows that as another release, [Cluster.Run] returns a [RebuiltError]. Optional.
+	// Claim identifies the node's build. If the cluster knows that as another release, the node does not join. Optional.
 	Claim builds.Claim
 	// FormerBuilds reads the builds that earlier clusters have recorded in the node's shared store. It is nil without one.
 	FormerBuilds func(context.Context) ([]notes.Built, error)
@@ -145,7 +145,7 @@ type Config struct {
 	// least 1. Formation waits until it succeeds. It may block until ctx is done. Optional.
 	FirstGeneration func(ctx context.Context) (uint64, error)
 
-	// Protocols are served on the data port besides those of every node. Each needs a [Cluster.Handle]. Optional.
+	// Protocols are served on the data port besides those of every node. Each needs a handler. Optional.
 	Protocols []string
 
 	// Introduce holds the entries that are sent to every peer in the connection handshake.
@@ -154,7 +154,7 @@ type Config struct {
 	// Introduced receives a peer's handshake entries, or nil when it has left. Optional.
 	Introduced func(node segue.NodeID, said map[string][]byte)
 
-	// Asked handles requests from [Cluster.Ask]. It may block until ctx is done. Default:
+	// Asked handles the requests of package node. It may block until ctx is done. Default:
 	// requests are rejected.
 	Asked func(ctx context.Context, from segue.NodeID, question []byte) (answer []byte, err error)
 
@@ -162,7 +162,7 @@ type Config struct {
 	// block. Default: no data.
 	Judgement func() rollout.Judgement
 
-	// AwaitsSuccessor reports whether [Cluster.Leave] should keep waiting although no node can take over. It must not
+	// AwaitsSuccessor reports whether a leaving node should keep waiting although no node can take over. It must not
 	// block. Default: it never should.
 	AwaitsSuccessor func() bool
 

@@ -12,7 +12,7 @@ import (
 // previousVersion is the oldest version of Segue with which this one shares a cluster.
 const previousVersion = "0.7.0"
 
-// ErrOlderVersion is part of [Cluster.Waiting] while a node of an older version of Segue runs. It names the two ways to upgrade.
+// ErrOlderVersion keeps a node from joining while a node of an older version of Segue runs. It names the two ways to upgrade.
 const ErrOlderVersion AdviceError = "deploy Segue " + previousVersion + " first or, if the state is on disks that outlast the nodes, " +
 	"stop all nodes, old and new, and start this version on the old data directories"
 

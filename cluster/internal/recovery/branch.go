@@ -83,7 +83,8 @@ func (s *Subsystem) findOriginal(ctx context.Context) error {
 // greetFormerPeers exchanges handshakes with the members that the directory names, until one confirms that this
 // branch is in service. It returns an error if a peer refuses the directory.
 func (s *Subsystem) greetFormerPeers(ctx context.Context) error {
-	peers := slices.DeleteFunc(slices.Collect(maps.Values(s.local.Remembered.Members)), func(m ownership.Member) bool { return m.Node == s.local.ID })
+	peers := slices.Collect(maps.Values(s.local.Remembered.Members))
+	peers = slices.DeleteFunc(peers, func(m ownership.Member) bool { return m.Node == s.local.ID })
 	rank := map[bool]int{true: 1}
 	slices.SortFunc(peers, func(x, y ownership.Member) int { // long-lived members have the longest timelines
 		return cmp.Or(cmp.Compare(rank[x.Fenced], rank[y.Fenced]), cmp.Compare(x.Inc, y.Inc))
@@ -269,9 +270,9 @@ func (s *Subsystem) reportRewound(ctx context.Context, id segue.ShardID, witness
 
 	s.local.Machine.View(func(t *ownership.Table) {
 		row := t.At(id)
-		intact := row.Owner.IsZero() || s.local.Machine.OwnerStorage(row) == ownership.StorageShared || (owned && row.OwnerInc == witness.Inc)
+		intact := row.Owner.IsZero() || (owned && row.OwnerInc == witness.Inc)
 
-		if !intact {
+		if !intact && s.local.Machine.OwnerStorage(row) != ownership.StorageShared {
 			report, due = report.Next(t)
 		}
 	})

@@ -63,7 +63,8 @@ func (j *Judge) Doubts(m *ownership.Member, overdue float64, now time.Time) (dou
 		q = inquiry{inc: m.Inc}
 	}
 
-	if ask = !q.convicted && now.Sub(q.askedAt) >= SlowTrip; ask {
+	ask = !q.convicted && now.Sub(q.askedAt) >= SlowTrip
+	if ask {
 		q.askedAt = now
 	}
 

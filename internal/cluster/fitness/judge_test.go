@@ -216,7 +216,8 @@ func TestPollsAreJudgedByMachine(t *testing.T) {
 			polls := map[segue.NodeID]fitness.Poll{}
 
 			for _, id := range s.nodes[1:] {
-				if polls[id] = (fitness.Poll{}); s.trip(leader, id) == slow {
+				polls[id] = fitness.Poll{}
+				if s.trip(leader, id) == slow {
 					polls[id] = fitness.Poll{Missed: round + 1, Silent: c.silent}
 				}
 			}

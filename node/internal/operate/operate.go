@@ -298,7 +298,9 @@ func newMonitor(b Below, backups *backup.Service, rewriter *rewrite.Service, che
 
 func newSampler(cfg *Config, b Below) *sampler.Sampler {
 	c := b.Core
-	service := &sampler.Sampler{Cluster: c.Cluster, Peers: c.Peers, Processors: c.Memory.Processors, Zone: cfg.Zone, Sync: cfg.Sync, Log: c.Log}
+	service := &sampler.Sampler{
+		Cluster: c.Cluster, Peers: c.Peers, Processors: c.Memory.Processors, Zone: cfg.Zone, Sync: cfg.Sync, Log: c.Log,
+	}
 
 	if w := b.Storage.Writer; w != nil && !w.Store.Shared() {
 		service.Store = func() fitness.Condition {

@@ -41,7 +41,8 @@ func (s *Sampler) examine(ctx context.Context) {
 	own, due := s.condition(), s.suspected.Swap(false)
 
 	s.Cluster.Judge(func(j *fitness.Judge, t *ownership.Table) {
-		if due = due || j.NeedsExamination(own, s.Report().Trips); due {
+		due = due || j.NeedsExamination(own, s.Report().Trips)
+		if due {
 			panel, tell.MachineFault = j.Panel(t), j.MachineFault()
 		}
 	})

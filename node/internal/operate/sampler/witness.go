@@ -52,8 +52,8 @@ func (s *Sampler) Testify(ctx context.Context, from segue.NodeID, q *Question) (
 		answer.DiskWorks = s.probeDisk(ctx)
 	case !q.Suspect.Node.IsZero():
 		h := s.hear(ctx, q.Suspect.Node, Question{}, fitness.SlowTrip)
-		answer.Took = h.Trip
-		answer.Reached = s.withholds(from, q.Suspect.Node) || (h.Testimony != nil && h.Testimony.Inc == q.Suspect.Inc && !h.Testimony.Lapsing)
+		reached := h.Testimony != nil && h.Testimony.Inc == q.Suspect.Inc && !h.Testimony.Lapsing
+		answer.Took, answer.Reached = h.Trip, reached || s.withholds(from, q.Suspect.Node)
 	}
 
 	return answer, nil
