@@ -73,7 +73,7 @@ type Member struct {
 	Since       time.Time         `json:"since,omitzero"` // last change of the gossip status, zero if unknown
 	Note        string            `json:"note,omitempty"` // the texts of Flags
 
-	// Zone and Machine are the node's configured failure domains, as the leader knows them.
+	// Zone and Machine are the node's configured failure domains.
 	Zone    string `json:"zone,omitempty"`
 	Machine string `json:"machine,omitempty"`
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -79,7 +80,10 @@ func (c *Cluster) membersWith(report *request.LeasesBody) []membership.Member {
 	var list []membership.Member
 
 	c.local.Machine.View(func(t *ownership.Table) {
-		v.Table = t.WithProfiles(reported)
+		profiles := maps.Clone(c.local.Located(t).Profiles) // a node that is down reports no location
+		maps.Copy(profiles, reported)
+
+		v.Table = t.WithProfiles(profiles)
 		list = membership.List(&v)
 	})
 

@@ -2,6 +2,7 @@ package phrase
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -115,4 +116,18 @@ func Bake(ro *admin.RolloutSummary, now time.Time) string {
 	}
 
 	return fmt.Sprintf("%s, %s left; until then undo moves no state", Took(bake), Took(max(left, 0)))
+}
+
+// Placed names a member together with its machine: the configured name, or else the member's address if that tells machines apart.
+func Placed(m *admin.Member) string {
+	addr, err := netip.ParseAddrPort(m.Addrs.Gossip)
+
+	switch {
+	case m.Machine != "":
+		return m.Node + " on machine " + m.Machine
+	case err != nil || m.Host == "" || addr.Addr().IsLoopback() || strings.Contains(m.Node, addr.Addr().String()):
+		return m.Node
+	}
+
+	return m.Node + " on machine " + addr.Addr().String()
 }

@@ -61,7 +61,7 @@ func healthReasons(s *Survey) []Finding {
 		}
 
 		if slices.ContainsFunc(s.members, func(m admin.Member) bool {
-			return len(m.Flags) > 0 && reason == m.Node+" is "+string(m.Status)
+			return len(m.Flags) > 0 && m.Status != admin.StatusFenced && reason == phrase.Placed(&m)+" is "+string(m.Status)
 		}) {
 			continue
 		}
@@ -104,7 +104,7 @@ func flagged(s *Survey) []Finding {
 
 	for _, m := range s.members {
 		for _, f := range m.Flags {
-			what := fmt.Sprintf("%s is %s: %s", m.Node, phrase.Code(f.Code), f.Text)
+			what := fmt.Sprintf("%s is %s: %s", phrase.Placed(&m), phrase.Code(f.Code), f.Text)
 			if m.Status != admin.StatusFenced && f.Code != phrase.SlowFlag && !slices.Contains(s.status.Reasons, what) {
 				list = append(list, Finding{Grade: wrong, What: what, Next: "segue members"})
 			}

@@ -94,7 +94,7 @@ func reportAwaited(s *admin.Status, members []membership.Member) {
 			if f.Code == membership.Awaited {
 				_, advice, _ := strings.Cut(f.Text, ": ")
 				worsen(s, admin.Unavailable, nextMembers,
-					fmt.Sprintf("%s is stopped and its shards are reserved for it: %s", members[i].Name, advice))
+					fmt.Sprintf("%s is stopped and its shards are reserved for it: %s", placed(&members[i]), advice))
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func reportRestrictions(s *admin.Status, members []membership.Member) {
 	for i := range members {
 		for _, f := range members[i].Flags {
 			if slices.Contains(codes, f.Code) {
-				worsen(s, admin.Degraded, nextMembers, fmt.Sprintf("%s is %s: %s", members[i].Name, phrase.Code(string(f.Code)), f.Text))
+				worsen(s, admin.Degraded, nextMembers, fmt.Sprintf("%s is %s: %s", placed(&members[i]), phrase.Code(string(f.Code)), f.Text))
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/membership"
+	"github.com/segue-cluster/segue/internal/text/phrase"
 )
 
 // Members implements [httpapi.AdminBackend].
@@ -41,6 +42,9 @@ func membersOf(members []membership.Member, processes map[segue.NodeID]uint64) [
 
 	return list
 }
+
+// placed names a member and its machine.
+func placed(m *membership.Member) string { return phrase.Placed(new(memberOf(m))) }
 
 func memberOf(m *membership.Member) admin.Member {
 	out := admin.Member{

@@ -279,8 +279,8 @@ func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.
 	}
 
 	for _, m := range members {
-		if status := m.Status(); status == "suspect" || status == "failed" {
-			worse(admin.Degraded, nextMembers, "%s is %s", m.Name, status)
+		if status := m.Status(); status == "suspect" || status == "failed" || (m.Fenced && m.Raft.Votes() && !m.Awaited) {
+			worse(admin.Degraded, nextMembers, "%s is %s", placed(&m), status)
 		}
 	}
 
