@@ -25,7 +25,7 @@ const (
 type layout struct {
 	Hosts    int // at first; another is added when all are full
 	Zones    int
-	Spans    int  // each release runs in at least this many failure domains
+	Spans    int  // each side of a deploy runs in at least this many failure domains
 	Balances bool // new nodes get shards after balanceAfter
 }
 
@@ -109,9 +109,9 @@ func (c *campus) spans(group []*machine) bool {
 	return len(domains) >= c.Spans
 }
 
-// choose returns a host with room for a node of a release. Until the release spans enough domains, the host is in a further one.
-func (c *campus) choose(r release, machines []*machine) site {
-	peers := slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return m.release != r || !m.enabled })
+// choose returns a host with room for another machine. Until its peers span enough domains, the host is in a further one.
+func (c *campus) choose(peers, machines []*machine) site {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(m *machine) bool { return !m.enabled })
 	suitable := slices.DeleteFunc(slices.Clone(c.hosts), func(s site) bool {
 		return !c.spans(peers) && slices.ContainsFunc(peers, func(m *machine) bool { return c.domain(m.site) == c.domain(s) })
 	})
@@ -144,12 +144,12 @@ func within(s site, machines []*machine) []*machine {
 }
 
 // locate gives a new machine its site.
-func (w *world) locate(m *machine) {
+func (w *world) locate(m *machine, peers []*machine) {
 	c, host := w.campus, w.networkHost(m)
 	m.site = site{host: m.name}
 
 	if c.Hosts > 0 {
-		m.site, host.Applied = c.choose(m.release, w.machines), w.spread.observe
+		m.site, host.Applied = c.choose(peers, w.machines), w.spread.observe
 	}
 
 	c.mu.Lock()

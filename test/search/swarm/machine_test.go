@@ -141,13 +141,18 @@ func newDatabase() *memstore.Disk {
 
 // provision adds machines, whose nodes start with the next tick.
 func (w *world) provision(count int, r release) []*machine {
+	return w.provisionBeside(slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.release != r }), count, r)
+}
+
+// provisionBeside adds machines that, together with their peers, span as many failure domains as the layout requires.
+func (w *world) provisionBeside(peers []*machine, count int, r release) []*machine {
 	var added []*machine
 
 	for range count {
 		w.provisioned++
 		m := &machine{name: fmt.Sprint("m", w.provisioned), release: r, enabled: true}
 		w.replaceDisk(m)
-		w.locate(m)
+		w.locate(m, slices.Concat(peers, added))
 		added, w.machines = append(added, m), append(w.machines, m)
 	}
 

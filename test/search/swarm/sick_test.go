@@ -102,7 +102,7 @@ func drawSickPlan(seed uint64) sickPlan {
 	return withSickLayout(p)
 }
 
-// withSickLayout puts the nodes of most seeds on shared hosts, and draws what only a layout makes possible. Each release
+// withSickLayout puts the nodes of most seeds on shared hosts, and draws what only a layout makes possible. Each side of a deploy
 // spans three hosts, and three zones if there are as many, because the promise needs a majority outside the sick one.
 func withSickLayout(p sickPlan) sickPlan {
 	r := rand.New(rand.NewPCG(p.seed, layoutStream))

@@ -84,7 +84,7 @@ func (w *sickWorld) replaceBySignal() {
 		to = w.successor()
 	}
 
-	w.fresh = w.provision(w.Nodes, to)
+	w.fresh = w.provisionBeside(nil, w.Nodes, to)
 	w.await("the new nodes to be ready", func() error { return w.allReady(w.fresh) })
 	w.strikeAround(inReplacement)
 	w.remove(&w.old)
@@ -287,7 +287,7 @@ func (w *sickWorld) terminate(group []*machine) (spared []*machine) {
 func (w *sickWorld) replaceDead(dead *machine) {
 	for _, side := range []*[]*machine{&w.old, &w.fresh} {
 		if slices.Contains(*side, dead) {
-			m := w.provision(1, dead.release)[0]
+			m := w.provisionBeside(*side, 1, dead.release)[0]
 			delay := pick(w.faults, time.Second, 3*time.Second, 10*time.Second)
 			m.bootAt = time.Now().Add(delay)
 			w.after(delay, func() {})
