@@ -3,6 +3,9 @@
 package storage_test
 
 import (
+	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -83,5 +86,48 @@ func TestMovesKeepCopiesApart(t *testing.T) {
 		if lost := s.observe("cart"); lost != admin.LosesNothing {
 			t.Errorf("the moves lost %v", lost)
 		}
+	})
+}
+
+func TestStatusNamesTheMachineThatIsSickOrDown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, setup{flags: guideFlags, machines: "abc"})
+		victims := []*testcluster.Node{s.Node(2), s.deploy("1.0.0-b", 0)[2]}
+		asked := s.Node(0)
+
+		expect := func(state string) {
+			t.Helper()
+
+			s.Eventually(func() error {
+				status, err := asked.Admin().Status(t.Context())
+
+				for _, n := range victims {
+					want := n.Name().String() + " on machine c is " + state
+					if err == nil && !slices.ContainsFunc(status.Reasons, func(r string) bool { return strings.HasPrefix(r, want) }) {
+						err = fmt.Errorf("the reasons %q lack %q", status.Reasons, want)
+					}
+				}
+
+				return err
+			})
+		}
+
+		s.Advance(5 * time.Second)
+
+		onMachine := func(a netip.Addr) bool {
+			return slices.ContainsFunc(victims, func(n *testcluster.Node) bool { return s.hostOf(n).IP() == a.String() })
+		}
+		s.Network().Delay(func(from, to netip.Addr) time.Duration {
+			if onMachine(from) != onMachine(to) {
+				return 600 * time.Millisecond
+			}
+
+			return 0
+		})
+		expect("sick")
+
+		s.Kill(victims...)
+		expect("")
 	})
 }
