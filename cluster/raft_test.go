@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/testkit/sabotage"
 )
 
 // A dead voter that may return with its log keeps its vote until an operator removes it.
@@ -108,6 +110,30 @@ func TestNewLeaderConfirmsNoRemovalBeforeItsLogIsApplied(t *testing.T) {
 
 		if err != nil || !applied {
 			t.Errorf("RemoveServer() = %v, and a node has applied its log: %t; want nil and true", err, applied)
+		}
+	})
+}
+
+// The vote of a node that cannot write would leave a change that needs all three others, or that never commits.
+func TestNodeWithAStalledDiskGetsNoVote(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		bed, cfg := simulated(t), cluster.Config{Keys: keys(t), Lease: cluster.DefaultLease, Voters: 3}
+		nodes := bed.voters(t, cfg, cfg, cfg)
+
+		cfg.Join, cfg.DataDir = []string{nodes[0].GossipAddr()}, t.TempDir()
+		standby := bed.start(t, cfg)
+
+		poll(t, "the standby has a lease", standby.Leased)
+		time.Sleep(3 * time.Second) // simulated: it may vote now
+
+		defer sabotage.SlowWrites(filepath.Join(cfg.DataDir, "raft.db"), func() time.Duration { return 4 * time.Second })()
+
+		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		defer cancel()
+
+		if err := nodes[2].Leave(ctx); err == nil || at(nodes[0], standby.ID()).Raft.Votes() {
+			t.Errorf("Leave() = %v, and the standby is a %s; want both to wait", err, at(nodes[0], standby.ID()).Raft)
 		}
 	})
 }

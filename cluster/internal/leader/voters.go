@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/local"
+	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/clustertime"
 	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
@@ -281,7 +283,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	case voters.AddNonvoter:
 		err = v.local.Raft.AddNonvoter(ctx, a.Node)
 	case voters.Promote:
-		err = v.local.Raft.Promote(ctx, a.Node)
+		err = v.promote(ctx, a.Node)
 	case voters.Transfer:
 		err = v.local.Raft.TransferTo(ctx, a.Node)
 	case voters.Remove:
@@ -297,4 +299,29 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 
 		log.InfoContext(ctx, "voter configuration changed")
 	}
+}
+
+// promote gives a node a vote. If that makes the number even, the node must first write a new entry, because an idle log hides a
+// stalled disk. With half of the voters stalled, the change could be neither committed nor undone.
+func (v *votersWork) promote(ctx context.Context, id segue.NodeID) error {
+	if len(v.local.VoterIDs())%2 == 0 {
+		return v.local.Raft.Promote(ctx, id)
+	}
+
+	if err := v.local.Raft.Barrier(ctx); err != nil {
+		return err
+	}
+
+	wait, cancel := v.local.WithCommits(ctx, local.AskTimeout, 1)
+	defer cancel()
+
+	for entry := v.local.Raft.Progress().Commit; clock.Pause(wait, local.UrgentPause); {
+		if status, err := v.local.StatusOf(wait, id); err == nil && status.Applied >= entry {
+			return v.local.Raft.Promote(ctx, id)
+		}
+	}
+
+	delete(v.progress, id) // the planner prefers others until it has followed again
+
+	return fmt.Errorf("it does not write its Raft log: %w", segue.ErrRetry)
 }
