@@ -71,8 +71,8 @@ func (h Hearing) Connected() bool {
 
 // An Examination holds a node's own condition, and what it has heard from its [Panel].
 type Examination struct {
-	Own              Condition
-	Witnesses, Mates []Hearing
+	Own                     Condition
+	Witnesses, Mates, Hosts []Hearing
 }
 
 // NeedsExamination reports whether this node's condition, its latest round trips or its past give a reason for an examination.
@@ -87,8 +87,9 @@ func (j *Judge) NeedsExamination(own Condition, trips map[segue.NodeID]time.Dura
 // is slow to reach its mates too.
 func (j *Judge) Examined(e *Examination, now time.Time) {
 	links := cmp.Or(diagnoseLinks(e.Witnesses), j.trips.diagnose(e.Witnesses, now))
-	why := cmp.Or(diagnoseStore(e.Own, e.Witnesses), links)
-	j.evidence, j.machine = j.evidence.add(why != "", e.Witnesses), ""
+	hearings := slices.Concat(e.Witnesses, e.Hosts)
+	why := cmp.Or(diagnoseStore(e.Own, hearings), links)
+	j.evidence, j.machine = j.evidence.add(why != "", hearings), ""
 
 	if why != "" {
 		j.own.at = now

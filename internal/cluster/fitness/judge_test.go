@@ -21,6 +21,8 @@ type site struct {
 	table *ownership.Table
 	nodes []segue.NodeID
 	bad   string // a machine such as "1a", or a zone such as "1"
+
+	own fitness.Condition // of a node that examines itself
 }
 
 // siteOf takes the machine of each node, such as "1a 1a 2b". A digit in front is the zone.
@@ -54,7 +56,10 @@ func (s *site) hear(asker, witness, suspect segue.NodeID) fitness.Hearing {
 
 	return fitness.Hearing{
 		Witness: witness, Trip: s.trip(asker, witness),
-		Testimony: &fitness.Testimony{Took: min(onward, fitness.SlowTrip), Reached: witness != suspect && onward < fitness.SlowTrip},
+		Testimony: &fitness.Testimony{
+			Own:  fitness.Condition{Stores: s.table.Members[witness].Hosting},
+			Took: min(onward, fitness.SlowTrip), Reached: witness != suspect && onward < fitness.SlowTrip,
+		},
 	}
 }
 
@@ -63,7 +68,7 @@ func (s *site) examine(id segue.NodeID, now time.Time) *fitness.Judge {
 	j := fitness.NewJudge(id)
 
 	for range 20 {
-		panel, exam := j.Panel(s.table), &fitness.Examination{}
+		panel, exam := j.Panel(s.table), &fitness.Examination{Own: s.own}
 
 		for i, w := range panel.Witnesses {
 			exam.Witnesses = append(exam.Witnesses, s.hear(id, w.Node, panel.Witnesses[(i+1)%len(panel.Witnesses)].Node))
@@ -71,6 +76,10 @@ func (s *site) examine(id segue.NodeID, now time.Time) *fitness.Judge {
 
 		for _, mate := range panel.Mates {
 			exam.Mates = append(exam.Mates, s.hear(id, mate.Node, mate.Node))
+		}
+
+		for _, host := range panel.Hosts {
+			exam.Hosts = append(exam.Hosts, s.hear(id, host.Node, host.Node))
 		}
 
 		j.Examined(exam, now)
@@ -243,6 +252,24 @@ func TestLeaderThatDoubtsItsLinksWaitsLonger(t *testing.T) {
 			if doubts, ask := j.Doubts(&silent, overdue, now); doubts != want[i] || ask != doubts {
 				t.Errorf("%v leases overdue, judge %d: doubts %t, asks %t; want %t", overdue, i, doubts, ask, want[i])
 			}
+		}
+	}
+}
+
+// The first two nodes are hosts. The others are keepers, which have no store, and are the most independent witnesses.
+func TestBadStoreIsFoundWhereOnlyKeepersAreIndependent(t *testing.T) {
+	t.Parallel()
+
+	for _, machines := range []string{"a a b c", "1a 1b 2c 3d", "a a b"} {
+		s := siteOf(machines, "none")
+		for _, id := range s.nodes[:2] {
+			s.table.Members[id] = ownership.Member{Node: id, Inc: 1, Hosting: true}
+		}
+
+		s.own = fitness.Condition{Stores: true, StoreFault: "full"}
+
+		if j := s.examine(s.nodes[0], time.Now()); j.Sickness(time.Now()) != "full" || j.MachineFault() != "" {
+			t.Errorf("on %s, the node is sick with %q, and its machine with %q", machines, j.Sickness(time.Now()), j.MachineFault())
 		}
 	}
 }

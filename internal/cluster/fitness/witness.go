@@ -31,6 +31,8 @@ type Panel struct {
 	Witnesses []ownership.Member
 	// Mates are the other nodes of its machine.
 	Mates []ownership.Member
+	// Hosts are asked only about their stores, if all witnesses are keepers.
+	Hosts []ownership.Member
 }
 
 // Panel returns the members for an examination. It is empty unless there are two others, because one cannot show who is slow.
@@ -61,6 +63,9 @@ func (j *Judge) Panel(t *ownership.Table) (p Panel) {
 	}
 
 	p.Witnesses = slices.DeleteFunc(p.Witnesses, suspended)
+	if !slices.ContainsFunc(p.Witnesses, func(m ownership.Member) bool { return m.Hosting }) {
+		p.Hosts = scatter(t, slices.DeleteFunc(members, func(m ownership.Member) bool { return !m.Hosting || m.Suspended }), j.self)
+	}
 
 	return p
 }

@@ -55,9 +55,12 @@ func (s *Sampler) examine(ctx context.Context) {
 		s.probeDisk(ctx) // a later examination sees it stall
 	}
 
-	mates := make(chan []fitness.Hearing)
+	mates, hosts := make(chan []fitness.Hearing), make(chan []fitness.Hearing)
 
 	go func() { mates <- s.hearAll(ctx, panel.Mates, tell, fitness.QuickTrip) }()
+	go func() {
+		hosts <- s.hearAll(ctx, panel.Hosts, Question{ProbeDisk: own.LogStalled}, fitness.ExamSuffices)
+	}()
 
 	witnesses := hearRound(ctx, panel.Witnesses, func(ctx context.Context, witness, next ownership.Member) fitness.Hearing {
 		q := Question{ProbeDisk: own.LogStalled}
@@ -67,7 +70,7 @@ func (s *Sampler) examine(ctx context.Context) {
 
 		return s.hear(ctx, witness.Node, q, examTimeout)
 	})
-	exam := &fitness.Examination{Witnesses: witnesses, Mates: <-mates, Own: s.condition()}
+	exam := &fitness.Examination{Witnesses: witnesses, Mates: <-mates, Hosts: <-hosts, Own: s.condition()}
 
 	s.Cluster.Judge(func(j *fitness.Judge, _ *ownership.Table) { j.Examined(exam, time.Now()) })
 }
