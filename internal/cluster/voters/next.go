@@ -196,8 +196,10 @@ func (k *planner) candidate(n, live int) *nodeState {
 	}
 
 	// A node that would expose the quorum waits for one that would not. That includes the leader's mate, if the leader's links fail.
+	// A leaving leader exits regardless, so its patience is limited.
+	patient := k.view.Now.Sub(cmp.Or(k.view.Leaving[k.leader.id], k.view.Now)) < k.cfg.Patience
 	if stay >= reach || slices.ContainsFunc(k.coming(), func(x nodeState) bool {
-		return x.exposure < ready[0].exposure && !x.member.Draining && !x.member.Suspended
+		return patient && x.exposure < ready[0].exposure && !x.member.Draining && !x.member.Suspended
 	}) {
 		return nil
 	}
