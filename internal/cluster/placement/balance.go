@@ -67,8 +67,9 @@ func (l Load) level(t *ownership.Table, hosts, targets []segue.NodeID) (moves []
 		for givers := hosts; len(givers) > 0; {
 			from := slices.MaxFunc(givers, func(a, b segue.NodeID) int { return cmp.Compare(l[a], l[b]) })
 			lower := slices.DeleteFunc(slices.Clone(targets), func(to segue.NodeID) bool { return l[from]-l[to] < 2 })
+			far := Farthest(t, from, lower)
 
-			i := slices.IndexFunc(of[from], func(id segue.ShardID) bool { return len(protecting(t, t.At(id), lower)) > 0 })
+			i := slices.IndexFunc(of[from], func(id segue.ShardID) bool { return len(far) > 0 && protects(t, t.At(id), far[0]) })
 			if i < 0 {
 				givers = without(givers, from)
 

@@ -12,9 +12,10 @@ import (
 // mirror. That decides moves of the shard too, because a move makes its target the mirror and then swaps the roles. If a
 // mirror is assigned but not in sync, only a node that shares no failure domain with the owner is safe.
 func protects(t *ownership.Table, s *ownership.Shard, to segue.NodeID) bool {
-	limit := min(t.Overlap(s.Owner, s.Mirror.Node), t.Overlap(s.Owner, cmp.Or(s.AssignedMirror, s.Mirror.Node)))
+	shared := t.Overlap(s.Owner, to)
 
-	return single(s) || t.Overlap(s.Owner, to) <= limit
+	return shared == ownership.Disjoint || single(s) ||
+		shared <= min(t.Overlap(s.Owner, s.Mirror.Node), t.Overlap(s.Owner, cmp.Or(s.AssignedMirror, s.Mirror.Node)))
 }
 
 // single reports whether a shard neither has a mirror nor is meant to get one.
