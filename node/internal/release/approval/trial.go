@@ -144,11 +144,15 @@ func awaitsSuccessor(rollouts []ownership.Rollout, now int64) bool {
 	return now-rollouts[len(rollouts)-1].Updated < successorWait.Milliseconds()
 }
 
-// mayReturn reports whether the shards that a release has after its rollback can still go to the former release.
+// mayReturn reports whether the shards that a release has after its rollback can still go to the former release. A release is also approved
+// if all shards have failed over to it, so that counts only with an override, or once the former hosts drain.
 func mayReturn(t *ownership.Table, release, former string) bool {
+	v := rights.Read(t).Recorded(release)
+
 	for id, m := range t.Members {
-		if m.Hosting && m.Release == former && (!m.Fenced || t.Awaited(id)) {
-			return rights.Read(t).Recorded(release).Standing != admin.Approved
+		decided := v.Standing == admin.Approved && (v.Allowed || m.Draining)
+		if m.Hosting && m.Release == former && (!m.Fenced || t.Awaited(id)) && !decided {
+			return true
 		}
 	}
 
