@@ -109,11 +109,13 @@ func fallbackHosts(t *ownership.Table, release string) []segue.NodeID {
 		order = []string{release}
 	}
 
+	all := Hosts(t, Any) // lacks a suspended node even if that is the last of its release
+
 	for _, r := range append(order, Heading(t)) {
-		if hosts := Hosts(t, OfRelease(r)); len(hosts) > 0 {
+		if hosts := slices.DeleteFunc(slices.Clone(all), func(id segue.NodeID) bool { return t.Members[id].Release != r }); len(hosts) > 0 {
 			return hosts
 		}
 	}
 
-	return nil
+	return all
 }

@@ -187,6 +187,10 @@ func TestDrain(t *testing.T) {
 			f.rollout("1.0.0", "1.0.1", ownership.Progressing)
 			f.drain(2)
 		}, []byte{3, 4, 3, 4}},
+		{"to the new release if the last peer is suspended", func(f *fixture) {
+			f.rollout("1.0.0", "1.0.1", ownership.Progressing)
+			f.do(ownership.SetLevel{Level: ownership.LevelSuspend}, ownership.Suspend{Node: node(2), Inc: f.inc(2)})
+		}, []byte{3, 4, 3, 4}},
 		{"back while a rollout goes back", func(f *fixture) { f.rollout("1.0.1", "1.0.0", ownership.RollingBack) }, []byte{3, 4, 3, 4}},
 		{"to a peer if nobody is there to go back to", func(f *fixture) { f.rollout("0.9.0", "1.0.1", ownership.RollingBack) }, []byte{2, 2, 2, 2}},
 		{"to a peer after a failure", func(f *fixture) { f.rollout("1.0.0", "1.0.1", ownership.Failed) }, []byte{2, 2, 2, 2}},
