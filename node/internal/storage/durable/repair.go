@@ -109,16 +109,17 @@ func (sc *scrubber) repairFromTwin(ctx context.Context, shard segue.ShardID, add
 	twin, live := before.Twin, false
 	sc.Cluster.Table(func(t *ownership.Table) { live = t.Live(twin.Node, twin.Inc) })
 
-	if !live {
-		return false, nil
+	a := &TwinResponse{}
+	if live {
+		a, err = sc.askTwin(ctx, twin.Node, &TwinRequest{Shard: shard, Process: addr.String(), Ver: before.Ver})
 	}
 
-	a, err := sc.askTwin(ctx, twin.Node, &TwinRequest{Shard: shard, Process: addr.String(), Ver: before.Ver})
-	if err != nil {
+	switch {
+	case err != nil:
 		return false, err
-	}
-
-	if !a.Found {
+	case !a.Found && !sc.Cluster.Leased(): // the shard may have failed over, and left the twin since
+		return false, errChanged
+	case !a.Found:
 		return false, nil
 	}
 
