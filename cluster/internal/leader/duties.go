@@ -26,10 +26,11 @@ const (
 // work is the state that a leader keeps between its passes over the table.
 type work struct {
 	*Subsystem
-	hosted time.Time                  // since when this leader has seen a possible first owner
-	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
-	forgot time.Time                  // the last check for dead members to remove
-	handed time.Time                  // the last attempt to transfer leadership
+	elected time.Time
+	hosted  time.Time                  // since when this leader has seen a possible first owner
+	fenced  map[segue.NodeID]time.Time // when this leader first saw each node fenced
+	forgot  time.Time                  // the last check for dead members to remove
+	handed  time.Time                  // the last attempt to transfer leadership
 
 	declaredAt uint64 // the table's index when the failover times were last read
 
@@ -177,6 +178,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 	now := w.local.Phase.Now(w.cfg.Clock(), w.cfg.Time.Now())
 
 	judgement := w.cfg.Judgement()
+	judgement.Recent = time.Since(w.elected).Milliseconds() < rollout.NoDataTimeout
 
 	if cmds := rollout.Judge(t, judgement, now); len(cmds) > 0 {
 		return cmds

@@ -111,7 +111,7 @@ func (s *Subsystem) lead(ctx context.Context) {
 	defer cancel()
 
 	w := &work{
-		Subsystem: s, confirmed: member,
+		Subsystem: s, confirmed: member, elected: time.Now(),
 		fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{},
 	}
 	tick := time.NewTicker(dutyEvery)

@@ -6,9 +6,9 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/rollout/gate"
 )
 
-// noDataTimeout is how long a rollout waits beyond its stage time for gates that have no data, in milliseconds. It
+// NoDataTimeout is how long a rollout waits beyond its stage time for gates that have no data, in milliseconds. It
 // then pauses.
-const noDataTimeout = 60_000
+const NoDataTimeout = 60_000
 
 // A Judgement is the combined result of a rollout's gates.
 type Judgement struct {
@@ -24,6 +24,8 @@ type Judgement struct {
 	// Holds is set while a gate awaits the data to judge failures, or after the loss of the evaluating node.
 	// The bake then continues beyond its time.
 	Holds bool
+	// Recent is set if the leader has led for less than [NoDataTimeout]. The wait may have passed while the cluster was down.
+	Recent bool
 }
 
 // Judge returns the commands that follow from the active rollout's gate results. If a gate
@@ -37,7 +39,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 	}
 
 	if j.Revision != ro.Revision {
-		j = Judgement{Why: "the gates have not been evaluated yet"}
+		j = Judgement{Why: "the gates have not been evaluated yet", Recent: j.Recent}
 	}
 
 	urgent := j.Fixes && !ro.Automatic() // the target's nodes advance an automatic rollout
@@ -55,7 +57,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 	case missing > 0 || share.Moving > 0:
 	case j.Verdict == gate.Pass, urgent, ro.StageTime == ownership.StageHold: // the operator has resumed every stage that was held
 		return advance(ro, ownership.Progressing, ro.Stage+1, "", at)
-	case at-ro.Updated >= stageTime(t, ro)+noDataTimeout:
+	case at-ro.Updated >= stageTime(t, ro)+NoDataTimeout && !j.Recent:
 		return advance(ro, ownership.Paused, ro.Stage, j.Why, at)
 	}
 

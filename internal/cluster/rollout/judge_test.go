@@ -48,6 +48,16 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// The wait for data may have passed while all nodes were down.
+func TestNewLeaderDoesNotPauseForLackOfData(t *testing.T) {
+	s := resting(t, 100)
+	s.last().Gates = []string{"errors"}
+
+	for _, cmd := range rollout.Judge(s.table, rollout.Judgement{Recent: true}, 1<<40) {
+		t.Errorf("a leader that has only just begun to wait yields %+v", cmd)
+	}
+}
+
 // Without a node of the source release, a failed gate cannot cause a rollback.
 func TestJudgeWithoutWayBack(t *testing.T) {
 	s := resting(t, 100)
