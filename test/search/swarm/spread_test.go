@@ -67,7 +67,7 @@ type shardHistory struct {
 	ownership.Shard
 
 	planned time.Time // of the latest assignment
-	copies  [2]site   // of the owner and its mirror, when the shard last had both; zero after a failover
+	copies  [2]site   // of the owner and its mirror, when the shard last had both; zero after either has failed
 }
 
 func newSpreadOracle(j *journal, siteOf func(string) site) *spreadOracle {
@@ -130,6 +130,11 @@ func (o *spreadOracle) follow(t *ownership.Table, h *spreadHistory, id segue.Sha
 
 	if s.OwnerInc != before.OwnerInc && !t.Serves(before.Owner, before.OwnerInc) {
 		past.copies = [2]site{}
+	}
+
+	// The replacement of a mirror that has failed is no planned move.
+	if failed := o.troubled[hostOf(t.Members[before.Mirror.Node].Name)]; s.Mirror != before.Mirror && time.Since(failed) < forgetFaults {
+		past.copies, before.copies = [2]site{}, [2]site{}
 	}
 
 	if s.Mirror.Session == 0 {
