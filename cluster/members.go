@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -80,10 +79,7 @@ func (c *Cluster) membersWith(report *request.LeasesBody) []membership.Member {
 	var list []membership.Member
 
 	c.local.Machine.View(func(t *ownership.Table) {
-		profiles := maps.Clone(c.local.Located(t).Profiles) // a node that is down reports no location
-		maps.Copy(profiles, reported)
-
-		v.Table = t.WithProfiles(profiles)
+		v.Table = c.live.WithProfiles(t, reported)
 		list = membership.List(&v)
 	})
 

@@ -95,6 +95,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		Changed: v.changed, Leaving: v.leavers(), Verdicts: v.verdicts,
 	}
 
+	view.Wanted, view.Standbys = v.Wanted(), voters.Standbys
 	even = true
 
 	for _, s := range servers {
@@ -116,7 +117,6 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		return voters.Action{}, even, false
 	}
 
-	view.Wanted, view.Standbys = voters.Wanted(view.Table, v.cfg.GrowVoters), voters.Standbys
 	view.Joining = v.admissions.within(local.FenceCommits * v.local.DiskAllowance())
 
 	return v.timing(&view).Next(view), even, true

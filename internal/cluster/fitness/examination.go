@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 const (
@@ -85,8 +86,8 @@ func (j *Judge) NeedsExamination(own Condition, trips map[segue.NodeID]time.Dura
 
 // Examined takes an examination of this node. A bad store makes only the node sick. Bad links make its machine sick, unless the node
 // is slow to reach its mates too.
-func (j *Judge) Examined(e *Examination, now time.Time) {
-	links := cmp.Or(diagnoseLinks(e.Witnesses), j.trips.diagnose(e.Witnesses, now))
+func (j *Judge) Examined(t *ownership.Table, e *Examination, now time.Time) {
+	links := cmp.Or(diagnoseLinks(e.Witnesses), j.trips.diagnose(sharing(t, j.self), e.Witnesses, now))
 	hearings := slices.Concat(e.Witnesses, e.Hosts)
 	why := cmp.Or(diagnoseStore(e.Own, hearings), links)
 	j.evidence, j.machine = j.evidence.add(why != "", hearings), ""

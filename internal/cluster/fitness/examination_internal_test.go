@@ -13,6 +13,8 @@ const (
 	slow  = 1200 * time.Millisecond
 )
 
+func same(a, b segue.NodeID) bool { return a == b }
+
 // heard describes a witness that answers after a round trip, and needs the time onward to reach the suspect.
 func heard(trip, onward time.Duration, own Condition) Hearing {
 	return Hearing{Trip: trip, Testimony: &Testimony{Own: own, Took: min(onward, SlowTrip), Reached: onward < SlowTrip}}
@@ -138,10 +140,10 @@ func TestLinksAreLossyIfSeveralAreSlowInTurn(t *testing.T) {
 
 		now := time.Now()
 		for range c.earlier {
-			log.diagnose(first, now)
+			log.diagnose(same, first, now)
 		}
 
-		if why := log.diagnose(c.last, now.Add(c.after)); (why != "") != c.lossy {
+		if why := log.diagnose(same, c.last, now.Add(c.after)); (why != "") != c.lossy {
 			t.Errorf("%s: diagnosis %q, want lossy = %t", name, why, c.lossy)
 		}
 	}
@@ -175,7 +177,7 @@ func TestLinksAreSuspectedBeforeADiagnosis(t *testing.T) {
 		}
 
 		now := time.Now()
-		log.diagnose(hearings[:], now)
+		log.diagnose(same, hearings[:], now)
 
 		if got := log.suspicious(now.Add(c.after)); got != c.suspicious {
 			t.Errorf("%s: suspicious() = %t, want %t", name, got, c.suspicious)

@@ -19,6 +19,7 @@ const (
 
 var (
 	errSuspended = errors.New("it has lost its lease")
+	errSick      = errors.New("it has found itself sick")
 	errConvicted = errors.New("another node does not reach it either")
 )
 
@@ -34,6 +35,10 @@ type inquiry struct {
 func (j *Judge) Heard(t *ownership.Table, suspect segue.NodeID, inc segue.Incarnation, hearings []Hearing) error {
 	if !t.Serves(suspect, inc) {
 		return errSuspended
+	}
+
+	if t.Profiles[suspect].Sick != "" && j.own.why == "" {
+		return errSick
 	}
 
 	// The request may have brought the first handshake of a witness, and so its location.

@@ -30,7 +30,7 @@ const (
 const RecoverFor = 10 * time.Second
 
 // A Judge holds what one node has observed of itself and of the others. It is not safe for concurrent use. The tables that its
-// methods take must tell which failure domains the members share.
+// methods take must tell which failure domains the members share, and which members are sick.
 type Judge struct {
 	self segue.NodeID
 

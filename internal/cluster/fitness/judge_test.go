@@ -82,7 +82,7 @@ func (s *site) examine(id segue.NodeID, now time.Time) *fitness.Judge {
 			exam.Hosts = append(exam.Hosts, s.hear(id, host.Node, host.Node))
 		}
 
-		j.Examined(exam, now)
+		j.Examined(s.table, exam, now)
 	}
 
 	return j
@@ -186,7 +186,7 @@ func TestFaultOfOneNodeSparesItsMachine(t *testing.T) {
 	} {
 		j := fitness.NewJudge(segue.NodeID{1})
 		for range 10 {
-			j.Examined(&exam, time.Now())
+			j.Examined(ownership.New(), &exam, time.Now())
 		}
 
 		if j.Sickness(time.Now()) == "" || j.MachineFault() != "" {
@@ -207,12 +207,12 @@ func TestPollsAreJudgedByMachine(t *testing.T) {
 		even         bool
 		leader, peer fitness.Verdict
 	}{
-		{"b", dead, 2, false, fitness.Healthy, fitness.Slow},
+		{"b", dead, 2, false, fitness.Healthy, fitness.Healthy},
+		{"b", 800 * time.Millisecond, 3, false, fitness.Healthy, fitness.Unresponsive},
 		{"b", dead, 3, false, fitness.Healthy, fitness.Unreachable},
-		{"b", runs, 3, false, fitness.Healthy, fitness.Unresponsive},
+		{"b", runs, 3, false, fitness.Healthy, fitness.Slow},
 		{"a", runs, 3, false, fitness.Slow, fitness.Slow},
 		{"a", runs, 3, true, fitness.Slow, fitness.Slow}, // a quick answer of its mate proves nothing
-		{"a", runs, 10, false, fitness.Slow, fitness.Unresponsive},
 		{"a", dead, 3, false, fitness.Healthy, fitness.Unreachable},
 	} {
 		var verdicts map[segue.NodeID]fitness.Verdict
@@ -271,5 +271,34 @@ func TestBadStoreIsFoundWhereOnlyKeepersAreIndependent(t *testing.T) {
 		if j := s.examine(s.nodes[0], time.Now()); j.Sickness(time.Now()) != "full" || j.MachineFault() != "" {
 			t.Errorf("on %s, the node is sick with %q, and its machine with %q", machines, j.Sickness(time.Now()), j.MachineFault())
 		}
+	}
+}
+
+func TestOneBadRouteIsNotManyLossyLinks(t *testing.T) {
+	t.Parallel()
+
+	s, now := siteOf("a b b c", "none"), time.Now()
+	j := fitness.NewJudge(s.nodes[0])
+
+	for i := range 30 {
+		reached := &fitness.Testimony{Reached: true}
+		j.Examined(s.table, &fitness.Examination{Witnesses: []fitness.Hearing{
+			{Witness: s.nodes[1+i%2], Trip: slow, Testimony: reached}, {Witness: s.nodes[3], Trip: quick, Testimony: reached},
+		}}, now)
+	}
+
+	if why := j.Sickness(now); why != "" {
+		t.Errorf("the node is sick because of its route to one machine: %s", why)
+	}
+}
+
+func TestSickPeerIsAtFaultWithoutAWitness(t *testing.T) {
+	t.Parallel()
+
+	s := siteOf("1a 1b 2c", "2")
+	s.table.Profiles[s.nodes[2]] = ownership.Profile{Sick: "its links are lossy"}
+
+	if fitness.NewJudge(s.nodes[0]).Heard(s.table, s.nodes[2], 1, nil) == nil {
+		t.Error("a peer that calls itself sick is not at fault")
 	}
 }

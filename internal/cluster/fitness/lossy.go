@@ -28,18 +28,23 @@ type tripLog struct {
 // A lateTrip took longer than the witnesses may take to reach each other.
 type lateTrip struct {
 	at      time.Time
-	witness segue.NodeID
-	slow    bool // it was not even timely
+	witness segue.NodeID // the first one of its machine
+	slow    bool         // it was not even timely
 }
 
 // diagnose adds an examination, and returns why this node's links are lossy, or "".
-func (l *tripLog) diagnose(hearings []Hearing, now time.Time) string {
+func (l *tripLog) diagnose(together func(a, b segue.NodeID) bool, hearings []Hearing, now time.Time) string {
 	l.late = slices.DeleteFunc(l.late, func(t lateTrip) bool { return now.Sub(t.at) >= lossWindow })
 	before := len(l.late)
 
 	for _, h := range hearings {
 		if !h.answered() || h.Trip > QuickTrip {
-			l.late = append(l.late, lateTrip{at: now, witness: h.Witness, slow: !h.timely()})
+			trip := lateTrip{at: now, witness: h.Witness, slow: !h.timely()}
+			if i := slices.IndexFunc(l.late, func(t lateTrip) bool { return together(t.witness, h.Witness) }); i >= 0 {
+				trip.witness = l.late[i].witness
+			}
+
+			l.late = append(l.late, trip)
 		}
 
 		if h.Connected() {
@@ -65,10 +70,10 @@ func (l *tripLog) suspicious(now time.Time) bool {
 	return late >= 2 && l.slowLinks() > 0 && now.Sub(l.connectedAt) < suspicionWindow && l.connectedAt.After(l.troubledAt)
 }
 
-// slowLinks counts the witnesses to which a round trip was slow.
+// slowLinks counts the machines to which a round trip was slow.
 func (l *tripLog) slowLinks() int { return l.links(func(t lateTrip) bool { return t.slow }) }
 
-// links counts the witnesses with a late round trip that matches.
+// links counts the machines with a late round trip that matches.
 func (l *tripLog) links(match func(lateTrip) bool) int {
 	witnesses := map[segue.NodeID]bool{}
 

@@ -11,11 +11,11 @@ import (
 // A Verdict says how well the leader reaches a node. The leader itself is Slow while its own links may be at fault.
 type Verdict uint8
 
-// The verdicts, from the best to the worst. A node that was not polled is Healthy.
+// The verdicts, from the best to the worst. A node that was not polled, or has missed only a few polls, is Healthy.
 const (
 	Healthy      Verdict = iota
-	Slow                 // answers late, or has missed a few polls
-	Unresponsive         // misses its polls, but may still run
+	Slow                 // answers late, or proves to be running while it misses polls
+	Unresponsive         // misses its polls, but has only just given a sign of life
 	Unreachable          // misses its polls, and gives no other sign of life
 	Lost                 // is also gone from the gossip of some node, for as long as a fence would take
 )
@@ -27,6 +27,7 @@ const (
 	slowMissed = 10 // replaces it while the leader's links may be at fault
 
 	runsFor       = time.Second     // how long a sign of life shows that a node may run
+	slowRunsFor   = 3 * time.Second // the same for a node whose links are known to delay those signs
 	unreliableFor = 5 * time.Second // how long a poll that a running node has missed counts against the leader's links
 	enoughFailing = 4               // machines whose polls fail, in a cluster in which the leader polls only some
 
@@ -47,6 +48,7 @@ type link struct {
 	inc      segue.Incarnation // a restart explains missed polls
 	missedAt time.Time         // a later sign of life shows that the node runs despite missed polls
 	failedAt time.Time         // when the node last proved to be running after a missed or late poll
+	runs     bool              // it has proved that since it last answered
 	gone     bool
 }
 
@@ -58,12 +60,14 @@ func (l link) after(p Poll, inc segue.Incarnation, now time.Time) link {
 
 	if p.Late || (!l.missedAt.IsZero() && (p.Missed == 0 || p.Silent < now.Sub(l.missedAt))) {
 		l.missedAt, l.failedAt = time.Time{}, now
+		l.runs = true
 	}
 
 	if p.Missed > 0 && l.missedAt.IsZero() {
 		l.missedAt = now.Add(PollTrip) // a dead node's last renewal may still be in flight
 	}
 
+	l.runs = p.Missed > 0 && l.runs && p.Silent < slowRunsFor
 	l.gone = p.Missed > 0 && (l.gone || p.Gone)
 
 	return l
@@ -101,11 +105,11 @@ func (j *Judge) Polled(t *ownership.Table, polls map[segue.NodeID]Poll, even boo
 
 	for id, p := range polls {
 		switch {
-		case p.Missed == 0 && !p.Late:
 		case j.links[id].gone:
 			verdicts[id] = Lost
-		case p.Missed < limit:
+		case p.Late || j.links[id].runs:
 			verdicts[id] = Slow
+		case p.Missed < limit:
 		case p.Silent < runsFor:
 			verdicts[id] = Unresponsive
 		default:

@@ -18,7 +18,7 @@ const (
 	// forgetAfter is the time without contact after which a voter that is not in the table counts as departed rather than joining.
 	forgetAfter = time.Minute
 
-	// A leader that has waited this long to leave, or whose links fail, accepts a slow successor, and gives each
+	// A leader that has waited this long to leave, whose links fail, or that lacks voters, accepts a slow one, and gives each
 	// poll slowPoll: a slow voter is better than none.
 	successorPatience = 2 * time.Second
 	slowPoll          = time.Second
@@ -46,7 +46,8 @@ func Timing(v *View, trip, diskAllowance time.Duration) Config {
 
 	c := Config{PollTimeout: trip, MaxContact: stretch(2 * PollSeldom), MinStable: time.Second, Confirm: trip + stretch(PollOften)}
 
-	if asked := cmp.Or(v.Leaving[v.Leader], v.Now); v.Verdicts[v.Leader] == fitness.Slow || v.Now.Sub(asked) > successorPatience {
+	asked := cmp.Or(v.Leaving[v.Leader], v.Now)
+	if v.Verdicts[v.Leader] == fitness.Slow || v.Now.Sub(asked) > successorPatience || v.needsSlowNode() {
 		c = Config{PollTimeout: slowPoll, MaxContact: 3 * slowPoll, MinStable: PollOften, Confirm: 2 * slowPoll}
 	}
 
@@ -54,4 +55,24 @@ func Timing(v *View, trip, diskAllowance time.Duration) Config {
 	c.Patience = 10*time.Second + 2*diskAllowance
 
 	return c
+}
+
+// needsSlowNode reports whether a vote is free or about to be, while a nonvoter that is slow could take it.
+func (v *View) needsSlowNode() (slow bool) {
+	voters, staying := 0, 0
+
+	for _, s := range v.Servers {
+		_, leaves := v.Leaving[s.ID]
+		slow = slow || (!s.Voter && !leaves && v.Verdicts[s.ID] == fitness.Slow)
+
+		if s.Voter {
+			voters++
+		}
+
+		if s.Voter && !leaves && v.Verdicts[s.ID] < fitness.Unreachable {
+			staying++
+		}
+	}
+
+	return slow && staying < v.Wanted && voters <= v.Wanted
 }

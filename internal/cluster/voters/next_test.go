@@ -429,3 +429,18 @@ func TestPoll(t *testing.T) {
 		t.Errorf("Poll(3) (-want +got):\n%s", diff)
 	}
 }
+
+func TestLeaderThatLacksVotersWaitsForSlowAnswers(t *testing.T) {
+	for leaves, want := range map[bool]time.Duration{false: fitness.PollTrip, true: time.Second} {
+		v := rest(t)
+		v.Verdicts[node(4)] = fitness.Slow
+
+		if leaves {
+			v.Leaving[node(3)] = now
+		}
+
+		if got := voters.Timing(v, fitness.PollTrip, 0).PollTimeout; got != want {
+			t.Errorf("a voter leaves: %t; a poll has %v, want %v", leaves, got, want)
+		}
+	}
+}

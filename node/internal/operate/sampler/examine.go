@@ -72,7 +72,7 @@ func (s *Sampler) examine(ctx context.Context) {
 	})
 	exam := &fitness.Examination{Witnesses: witnesses, Mates: <-mates, Hosts: <-hosts, Own: s.condition()}
 
-	s.Cluster.Judge(func(j *fitness.Judge, _ *ownership.Table) { j.Examined(exam, time.Now()) })
+	s.Cluster.Judge(func(j *fitness.Judge, t *ownership.Table) { j.Examined(t, exam, time.Now()) })
 }
 
 // hearRound asks each witness about the next. Once two are known to reach each other, the others get only [fitness.ExamSuffices]:

@@ -59,12 +59,12 @@ func (s *Sampler) Testify(ctx context.Context, from segue.NodeID, q *Question) (
 	return answer, nil
 }
 
-// withholds reports whether this node must not testify against a suspect, because it shares the accuser's failure domain.
+// withholds reports whether this node must not testify against a suspect, because it shares the failure domain of an older accuser.
 //
 // Kept for 0.7.0: it believes every witness.
 func (s *Sampler) withholds(accuser, suspect segue.NodeID) (biased bool) {
 	s.Cluster.Judge(func(_ *fitness.Judge, t *ownership.Table) {
-		biased = !fitness.Counts(t, accuser, s.Cluster.ID(), suspect)
+		biased = !fitness.Counts(t, accuser, s.Cluster.ID(), suspect) && s.Cluster.RunsPreviousVersion(t.Members[accuser].Release)
 	})
 
 	return biased
