@@ -6,25 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"syscall"
 	"unsafe"
 
 	"go.etcd.io/bbolt"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/store"
 )
 
 // Reads are served from the page cache, which hides damage on the device until the page is evicted. Dropping the page would discard
 // the intact copy. The store instead compares the two, and writes the cached page back. Later reads then verify the device too.
 
-const (
-	extentBytes   = 256 << 10 // most bytes of one comparison
-	extentGap     = 4         // pages that are at most this far apart are read together
-	extentReaders = 16        // concurrent reads of a shard's pages, which are scattered
-)
+const extentBytes = 256 << 10 // most bytes of one comparison
 
 var errNotRewritten = fmt.Errorf("%w: the device does not keep a rewritten page", store.ErrDamaged)
 
@@ -66,41 +59,6 @@ func (s *Store) checkRecovery(tx *bbolt.Tx) error {
 	_, damage := readMeta(s.path)
 
 	return errors.Join(err, damage)
-}
-
-// ScrubShard compares the pages of one shard with the device. It calls repaired, concurrently, for each page that it has rewritten.
-func (s *Store) ScrubShard(ctx context.Context, shard segue.ShardID, repaired func()) error {
-	var pages []int64
-
-	err := s.read(ctx, func(v snapshot) error {
-		from, to := storedRange(shard, nil, nil)
-		pages = v.pages(from, to)
-
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-
-	slices.Sort(pages)
-
-	var group errgroup.Group
-
-	group.SetLimit(extentReaders)
-
-	for len(pages) > 0 {
-		n := 1
-		for n < len(pages) && pages[n]-pages[n-1] <= extentGap && pages[n]-pages[0] < extentBytes/pageSize {
-			n++
-		}
-
-		e := extent{s.path, pages[0] * pageSize, (pages[n-1] - pages[0] + 1) * pageSize}
-		pages = pages[n:]
-
-		group.Go(func() error { return s.refresh(ctx, e, repaired) })
-	}
-
-	return group.Wait()
 }
 
 // refresh rewrites the pages of an extent that differ on the device. Only a page that seems to differ makes writes wait.

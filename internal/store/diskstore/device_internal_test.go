@@ -94,31 +94,25 @@ func TestScrubRewritesWhatTheCacheHides(t *testing.T) {
 	s := markedStore(t)
 
 	for _, c := range []struct {
-		device     badDevice
-		all, shard int64 // repairs by Scrub, and by ScrubShard for shard 1
-		err        error
+		device badDevice
+		all    int64 // repairs
+		err    error
 	}{
 		{device: badDevice{text: "absent"}},
-		{device: badDevice{text: "leaf"}, all: 1, shard: 1},
-		{device: badDevice{text: "overflow"}, all: 1, shard: 1},
+		{device: badDevice{text: "leaf"}, all: 1},
+		{device: badDevice{text: "overflow"}, all: 1},
 		{device: badDevice{text: "other"}, all: 1},
 		{device: badDevice{text: "logged"}, all: 1},
-		{device: badDevice{text: "leaf", err: syscall.EIO}, all: 1, shard: 1},
+		{device: badDevice{text: "leaf", err: syscall.EIO}, all: 1},
 		{device: badDevice{text: "leaf", err: syscall.EINVAL}},
 		{device: badDevice{text: "leaf", stuck: true}, err: store.ErrDamaged},
 	} {
-		var all, shard atomic.Int64
+		var all atomic.Int64
 
 		c.device.install(t, s)
 
 		if err := s.Scrub(t.Context(), func(int) {}, func() { all.Add(1) }); !errors.Is(err, c.err) || all.Load() != c.all {
 			t.Errorf("Scrub on %+v = %v after %d repairs, want %v after %d", c.device, err, all.Load(), c.err, c.all)
-		}
-
-		c.device.install(t, s)
-
-		if err := s.ScrubShard(t.Context(), 1, func() { shard.Add(1) }); !errors.Is(err, c.err) || shard.Load() != c.shard {
-			t.Errorf("ScrubShard on %+v = %v after %d repairs, want %v after %d", c.device, err, shard.Load(), c.err, c.shard)
 		}
 
 		if err := s.Verify(t.Context(), 1, func([]byte) {}); err != nil {
@@ -187,7 +181,7 @@ func TestScrubTakesNoWriteForDamage(t *testing.T) {
 	repaired := func() { t.Error("an intact page was rewritten") }
 
 	for {
-		if err := errors.Join(s.Scrub(t.Context(), func(int) {}, repaired), s.ScrubShard(t.Context(), 1, repaired)); err != nil {
+		if err := s.Scrub(t.Context(), func(int) {}, repaired); err != nil {
 			t.Fatal(err)
 		}
 

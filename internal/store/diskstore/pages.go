@@ -34,42 +34,25 @@ func pageHead(page []byte) (flags uint16, count, implied int) {
 
 // checkCounts verifies the headers of the pages that have the keys from one up to another.
 func (v snapshot) checkCounts(from, to []byte) error {
-	return v.walk(from, to, func(uint64, []byte) {})
-}
-
-// pages returns the numbers of the pages that have the keys from one up to another, as far as their headers are intact.
-func (v snapshot) pages(from, to []byte) (ids []int64) {
-	_ = v.walk(from, to, func(id uint64, page []byte) { // a scan reports the damage
-		for i := range min(1+number(page, 3), int64(len(page)/pageSize)) { // with its overflow
-			ids = append(ids, int64(id)+i)
-		}
-	})
-
-	return ids
-}
-
-// walk is [snapshot.checkCounts], and calls visit with the file from each page on.
-func (v snapshot) walk(from, to []byte, visit func(id uint64, page []byte)) error {
 	tx, root := v.records.Tx(), uint64(v.records.Root())
 	if root == 0 || tx.DB().IsReadOnly() { // the bucket has no page of its own, or is opened to save what is left
 		return nil
 	}
 
 	// A system call for each page would cost several times as much as the scan.
-	if !countsMatch(mapping(tx), root, from, to, 0, visit) {
+	if !countsMatch(mapping(tx), root, from, to, 0) {
 		return errCountDamaged
 	}
 
 	return nil
 }
 
-func countsMatch(file []byte, id uint64, from, to []byte, depth int, visit func(uint64, []byte)) bool {
+func countsMatch(file []byte, id uint64, from, to []byte, depth int) bool {
 	if id >= uint64(len(file)/pageSize) || depth > maxDepth {
 		return false
 	}
 
 	page := file[id*pageSize:]
-	visit(id, page)
 
 	flags, count, implied := pageHead(page)
 	if flags != branchFlag || count != implied {
@@ -77,7 +60,7 @@ func countsMatch(file []byte, id uint64, from, to []byte, depth int, visit func(
 	}
 
 	for i := range children(page, from, to) {
-		if !countsMatch(file, childID(page, i), from, to, depth+1, visit) {
+		if !countsMatch(file, childID(page, i), from, to, depth+1) {
 			return false
 		}
 	}

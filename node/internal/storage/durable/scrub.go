@@ -163,21 +163,10 @@ func (sc *scrubber) checkFiles(ctx context.Context, pace func(size int)) error {
 		return nil
 	}
 
-	return sc.file().Scrub(ctx, pace, func() { sc.repairedPage(ctx) })
-}
-
-// checkPages is [scrubber.checkFiles] for one shard, without pauses.
-func (sc *scrubber) checkPages(ctx context.Context, shard segue.ShardID) error {
-	if sc.file() == nil {
-		return nil
-	}
-
-	return sc.file().ScrubShard(ctx, shard, func() { sc.repairedPage(ctx) })
-}
-
-func (sc *scrubber) repairedPage(ctx context.Context) {
-	sc.Log.WarnContext(ctx, "repaired a damaged page of the store from the page cache; check the disk")
-	sc.Repaired(FromMemory)
+	return sc.file().Scrub(ctx, pace, func() {
+		sc.Log.WarnContext(ctx, "repaired a damaged page of the store from the page cache; check the disk")
+		sc.Repaired(FromMemory)
+	})
 }
 
 // checkMeta has this incarnation's registration written again if the store's metadata is damaged.
@@ -364,10 +353,6 @@ func (sc *scrubber) findDamaged(ctx context.Context, shard segue.ShardID, holed 
 			defer func() { <-sc.reads }()
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		}
-
-		if err := sc.checkPages(ctx, shard); err != nil {
-			return nil, err
 		}
 
 		if !holed && sc.looksIntact(ctx, shard, due) {
