@@ -132,7 +132,8 @@ func reportRestrictions(s *admin.Status, members []membership.Member) {
 	for i := range members {
 		for _, f := range members[i].Flags {
 			if slices.Contains(codes, f.Code) {
-				worsen(s, admin.Degraded, nextMembers, fmt.Sprintf("%s is %s: %s", placed(&members[i]), phrase.Code(string(f.Code)), f.Text))
+				reason := fmt.Sprintf("%s is %s: %s", placed(&members[i]), phrase.Code(string(f.Code)), f.Text)
+				worsen(s, admin.Degraded, nextMembers, reason)
 			}
 		}
 	}
