@@ -97,6 +97,7 @@ func (k *planner) nodeState(s Server) nodeState {
 	p := k.view.Progress[s.ID]
 	x := nodeState{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID], verdict: v.Verdicts[s.ID]}
 	x.provisional = k.isProvisional(&x.member)
+	x.member.Draining = x.member.Draining || !v.Leaving[s.ID].IsZero()
 
 	if s.ID == v.Leader {
 		x.fate = k.fate(x)

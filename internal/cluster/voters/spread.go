@@ -104,7 +104,7 @@ func (k *planner) promote(x *nodeState, why string) Action {
 	after := append(slices.Clone(k.voters), *x)
 
 	heirs := with(k.heirs(), func(v *nodeState) bool {
-		return !v.member.Draining && k.view.Table.Profiles[v.id].Sick == "" && k.exposureOf(v, after) < k.exposureOf(&k.leader, after)
+		return k.view.Table.Profiles[v.id].Sick == "" && k.exposureOf(v, after) < k.exposureOf(&k.leader, after)
 	})
 	if n, live := k.count(); n%2 == 1 && live == n && len(heirs) > 0 {
 		return act(Transfer, &heirs[0], "the leader would fail together with half of the voters")

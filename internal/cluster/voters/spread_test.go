@@ -95,7 +95,7 @@ func fatalMachine(v *voters.View) string {
 	return ""
 }
 
-// Each of three machines runs an old and a new node. The old ones leave in any order, and the new ones catch up in any order.
+// Each of three machines runs an old and a new node. The old ones drain and leave in any order, and the new ones catch up in any order.
 func TestNoStepOfADeployLetsOneMachineEndTheQuorum(t *testing.T) {
 	rapid.Check(t, func(t2 *rapid.T) {
 		v := layOut(t, "abcabc")
@@ -104,6 +104,10 @@ func TestNoStepOfADeployLetsOneMachineEndTheQuorum(t *testing.T) {
 		for n := byte(4); n <= 6; n++ {
 			join(v, n, "1.0.1", true)
 			alter(v, n, func(p *voters.Progress) { p.Stable = time.Time{} })
+
+			if rapid.Bool().Draw(t2, "its mate drains") {
+				drain(v, n-3)
+			}
 		}
 
 		for range 100 {
