@@ -283,7 +283,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	case voters.AddNonvoter:
 		err = v.local.Raft.AddNonvoter(ctx, a.Node)
 	case voters.Promote:
-		err = v.promote(ctx, a.Node)
+		err = v.promote(ctx, a.Node, a.Prompt)
 	case voters.Transfer:
 		err = v.local.Raft.TransferTo(ctx, a.Node)
 	case voters.Remove:
@@ -303,16 +303,22 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 
 // promote gives a node a vote. If that makes the number even, the node must first write a new entry, because an idle log hides a
 // stalled disk. With half of the voters stalled, the change could be neither committed nor undone.
-func (v *votersWork) promote(ctx context.Context, id segue.NodeID) error {
+func (v *votersWork) promote(ctx context.Context, id segue.NodeID, prompt bool) error {
 	if len(v.local.VoterIDs())%2 == 0 {
 		return v.local.Raft.Promote(ctx, id)
 	}
 
+	began := time.Now()
 	if err := v.local.Raft.Barrier(ctx); err != nil {
 		return err
 	}
 
-	wait, cancel := v.local.WithCommits(ctx, local.AskTimeout, 1)
+	limit := local.AskTimeout + v.local.DiskAllowance()
+	if prompt {
+		limit = 2*time.Since(began) + local.SlowWrite
+	}
+
+	wait, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	for entry := v.local.Raft.Progress().Commit; clock.Pause(wait, local.UrgentPause); {
@@ -323,5 +329,5 @@ func (v *votersWork) promote(ctx context.Context, id segue.NodeID) error {
 
 	delete(v.progress, id) // the planner prefers others until it has followed again
 
-	return fmt.Errorf("it does not write its Raft log: %w", segue.ErrRetry)
+	return fmt.Errorf("it does not write its Raft log in time: %w", segue.ErrRetry)
 }

@@ -42,6 +42,8 @@ type Action struct {
 	Kind   Kind
 	Node   segue.NodeID // zero for None and Wait
 	Reason string       // for display, "" for None
+	// Prompt limits a promotion to a node that writes about as quickly as the quorum.
+	Prompt bool
 }
 
 // Idle reports whether there is nothing to carry out.

@@ -46,6 +46,9 @@
 // With two voters, the leader's death stops the cluster until it returns, because it cannot be distinguished from
 // a partition.
 //
+// If a voter is replaced by a node on its own machine, that machine holds two of four votes. Its loss ends the quorum if it happens
+// while the promotion is being committed, because Raft allows no further change until then. [Action.Prompt] keeps that time short.
+//
 // The number of voters is not lowered to keep a provisional release in the minority, because a sole voter
 // tolerates no failure. Once too few other nodes are left for a majority, the quorum depends on that release.
 package voters

@@ -110,5 +110,11 @@ func (k *planner) promote(x *nodeState, why string) Action {
 		return act(Transfer, &heirs[0], "the leader would fail together with half of the voters")
 	}
 
-	return act(Promote, x, why)
+	// No rescue is possible until the promotion is committed, and that takes a write by the exposed half. If x is slow, it is safer to
+	// let its leaving mate go first.
+	a := act(Promote, x, why)
+	rest := with(after, func(v *nodeState) bool { return v.fate != leaves })
+	a.Prompt = k.exposureOf(x, after) > max(k.exposureOf(x, rest), k.exposureOf(&k.leader, after))
+
+	return a
 }

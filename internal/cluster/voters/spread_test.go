@@ -191,3 +191,14 @@ func TestLeavingLeaderDoesNotWaitForEverForAnotherMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheMateOfALeavingVoterMustWritePromptly(t *testing.T) {
+	for machines, want := range map[string]bool{"abcbb": true, "abcdd": false, "abccc": false, "aaaaa": false} {
+		v := layOut(t, machines)
+		v.Leaving[node(2)] = now
+
+		if a := usual.Next(*v); a.Kind != voters.Promote || a.Prompt != want {
+			t.Errorf("on machines %s, with the second voter leaving: %+v, want a promotion with Prompt %t", machines, a, want)
+		}
+	}
+}
