@@ -25,6 +25,7 @@ const enterEvery = 100 * time.Millisecond // interval between attempts to join
 // has the other side.
 type joiner struct {
 	*Subsystem
+
 	gossip *gossip.Gossip
 	raft   *consensus.Raft
 

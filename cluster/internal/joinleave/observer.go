@@ -40,6 +40,7 @@ func (s *Subsystem) relayLog(ctx context.Context, from segue.NodeID, b *request.
 // from one server at a time, so the leader's work does not grow with the cluster.
 type observer struct {
 	*Subsystem
+
 	source   segue.NodeID   // the server to pull from; zero until one is chosen
 	servers  []segue.NodeID // as the leader listed them; nil: use the local configuration
 	failures int            // consecutive failed pulls

@@ -26,6 +26,7 @@ const (
 // work is the state that a leader keeps between its passes over the table.
 type work struct {
 	*Subsystem
+
 	elected time.Time
 	hosted  time.Time                  // since when this leader has seen a possible first owner
 	fenced  map[segue.NodeID]time.Time // when this leader first saw each node fenced

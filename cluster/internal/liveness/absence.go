@@ -35,6 +35,7 @@ type Absences struct {
 	byNode map[segue.NodeID]Absence
 }
 
+// Of returns the absence of a member's current incarnation, or the zero Absence.
 func (a *Absences) Of(m *ownership.Member) Absence {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
+// The intervals of lease renewals.
 const (
 	leaseEvery = 50 * time.Millisecond // longest interval between retries of a failed renewal
 	GrantEvery = 50 * time.Millisecond // window in which renewals share one confirmation of leadership

@@ -59,6 +59,7 @@ func (n *Node) advertisedDataPort() uint16 {
 // has determined it.
 func (n *Node) AdvertisedAddr() string { return n.Addrs().Gossip }
 
+// Addrs returns the addresses that this node advertises.
 func (n *Node) Addrs() ownership.Addrs {
 	a := n.cfg.Addrs
 

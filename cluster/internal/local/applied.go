@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
+// Fail reports an error that stops this node. Only the first call has an effect.
 func (n *Node) Fail(err error) {
 	n.fatal.Do(func() { n.cfg.OnFatal(err) })
 }

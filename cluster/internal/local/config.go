@@ -264,6 +264,7 @@ func (c Config) fenceAfter() time.Duration {
 	return c.FenceAfter
 }
 
+// WithDefaults returns c with defaults in place of its zero settings.
 func (c Config) WithDefaults() Config {
 	c.Lease, c.FenceAfter = c.lease(), c.fenceAfter()
 	c.FailoverAfter = cmp.Or(c.FailoverAfter, c.Lease)

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/cluster/consensus"
 )
 
+// The times of writes to the Raft log.
 const (
 	SlowWrite    = 100 * time.Millisecond // the fixed timeouts cover faster writes to the Raft log
 	slowestWrite = 10 * time.Second       // slower writes extend no timeout further
@@ -18,7 +19,8 @@ const (
 	// The most writes between a proposal and its effect on a follower. The leader and the follower
 	// each write the entry, and may be busy with another write when they get it and when it commits.
 	writesPerCommit = 6
-	MaxAllowance    = writesPerCommit * slowestWrite
+	// MaxAllowance is the most that slow disks add to the timeout of a commit.
+	MaxAllowance = writesPerCommit * slowestWrite
 
 	remeasureEvery = 2 * time.Second // interval between checks whether a slow disk has recovered
 )

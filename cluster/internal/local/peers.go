@@ -161,12 +161,14 @@ func (n *Node) exitIfFenced(err error) {
 	}
 }
 
+// RefusedAsFenced reports whether err says that this node, and not its peer, is fenced.
 func RefusedAsFenced(err error) bool {
 	own := new(PeerError)
 
 	return !errors.As(err, &own) && errors.Is(err, segue.ErrFenced)
 }
 
+// GossipKeys returns the gossip key of each cookie.
 func GossipKeys(keys []*identity.Keys) [][]byte {
 	var list [][]byte
 	for _, k := range keys {

@@ -41,6 +41,7 @@ func (p *Promise) End(b request.PromiseBody) {
 	}
 }
 
+// Founder returns the node that holds the promise, or the zero ID.
 func (p *Promise) Founder() segue.NodeID {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -44,6 +44,7 @@ func (n *Node) checkVersion(peer *transport.Intro) error {
 	return fmt.Errorf("%w: %w", OlderError(peer.Name), segue.ErrRetry)
 }
 
+// OlderError returns the error for a node that runs too old a version of Segue.
 func OlderError(name string) error {
 	return fmt.Errorf("%s runs a version of Segue before %s, which cannot share a cluster with Segue %s: %w",
 		name, previousVersion, segue.Version, ErrOlderVersion)
@@ -66,4 +67,5 @@ func (n *Node) RunsPreviousVersion(release string) bool {
 // An AdviceError tells an operator what to do about the error that wraps it.
 type AdviceError string
 
+// Error returns the advice.
 func (e AdviceError) Error() string { return string(e) }

@@ -45,6 +45,7 @@ func (n *Node) Status() request.Status {
 	return s
 }
 
+// StatusOf asks a node for its status, and records the reading of its clock.
 func (n *Node) StatusOf(ctx context.Context, id segue.NodeID) (request.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()

@@ -47,6 +47,7 @@ func (n *Node) VoterIDs() []segue.NodeID {
 	return ids
 }
 
+// ServerIDs returns the nodes in Raft's configuration.
 func (n *Node) ServerIDs() []segue.NodeID {
 	servers, _, _ := n.Raft.Servers() // none, if they cannot be read
 	ids := make([]segue.NodeID, len(servers))
@@ -58,6 +59,7 @@ func (n *Node) ServerIDs() []segue.NodeID {
 	return ids
 }
 
+// SortedIDs returns the IDs of some members in ascending order.
 func SortedIDs(members map[segue.NodeID]ownership.Member) []segue.NodeID {
 	return slices.SortedFunc(maps.Keys(members), func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) })
 }
@@ -69,6 +71,7 @@ func Partnered(t *ownership.Table, node segue.NodeID) bool {
 	})
 }
 
+// StaysBeside reports whether a member other than node is neither fenced nor draining.
 func StaysBeside(t *ownership.Table, node segue.NodeID) bool {
 	for id, m := range t.Members {
 		if id != node && !m.Fenced && !m.Draining {

@@ -38,6 +38,7 @@ func EagerPause(began time.Time, most time.Duration) time.Duration {
 	return min(max(time.Since(began)/4, 5*time.Millisecond), most)
 }
 
+// Wake signals a loop, unless a signal is pending.
 func Wake(loop chan<- struct{}) {
 	select {
 	case loop <- struct{}{}:

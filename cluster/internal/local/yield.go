@@ -46,6 +46,7 @@ type yieldVerdict struct {
 	proven bool
 }
 
+// Now returns the reading of this node's lease clock.
 func (y *Yielder) Now() time.Duration { return time.Duration(y.n.cfg.Clock()) }
 
 // UsedSince returns when the cluster was first known to be in use, by this node's system clock, or 0.

@@ -130,17 +130,7 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 		return current.Node
 	}
 
-	others := without(hosts, s.Owner)
-	if len(others) == 0 && s.Mirror.Session == 0 {
-		others = lastResortMirrors(t, s)
-	}
-
-	others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() })
-
-	// A node that was just dropped may be sick without knowing it yet, and would replace the copy that it keeps.
-	if s.Mirror.Session == 0 {
-		others = prefer(others, func(id segue.NodeID) bool { return id != t.Profiles[s.Owner].Avoids })
-	}
+	others := mirrorCandidates(t, s, hosts)
 
 	improves := func(id segue.NodeID) bool {
 		if (!active || t.Overlap(s.Owner, id) == shared) && ofRelease(id) != ofRelease(current.Node) {
@@ -167,6 +157,23 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	}
 
 	return load.least(s.Owner, prefer(others, ofRelease))
+}
+
+// mirrorCandidates returns the nodes that could mirror a shard, without those in doubt if others remain.
+func mirrorCandidates(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) []segue.NodeID {
+	others := without(hosts, s.Owner)
+	if len(others) == 0 && s.Mirror.Session == 0 {
+		others = lastResortMirrors(t, s)
+	}
+
+	others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() })
+
+	// A node that was just dropped may be sick without knowing it yet, and would replace the copy that it keeps.
+	if s.Mirror.Session == 0 {
+		others = prefer(others, func(id segue.NodeID) bool { return id != t.Profiles[s.Owner].Avoids })
+	}
+
+	return others
 }
 
 // hasUsableMirror reports whether a shard has a mirror on a node that is neither leaving nor unwell.

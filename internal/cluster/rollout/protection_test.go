@@ -268,6 +268,8 @@ func TestNoPlannedMoveWeakensProtection(t *testing.T) {
 
 // grown returns a site at rest with one node on each of its machines.
 func grown(t *testing.T, machines int) *site {
+	t.Helper()
+
 	s := newSite(t, 60, machines, 0)
 	for machine := range machines {
 		s.add(old, machine)

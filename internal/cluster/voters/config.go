@@ -15,7 +15,8 @@ const (
 
 const (
 	maxLag = 64 // entries by which a node may lag and still follow the leader
-	// forgetAfter is the time without contact after which a voter that is not in the table counts as departed rather than joining.
+
+	// The time without contact after which a voter that is not in the table counts as departed rather than joining.
 	forgetAfter = time.Minute
 
 	// A leader that has waited this long to leave, whose links fail, or that lacks voters, accepts a slow one, and gives each
@@ -42,7 +43,9 @@ type Config struct {
 // Timing returns the times that suit a view. A poll usually takes at most trip, which is [fitness.PollTrip] unless the node stretches
 // Raft's timeouts, and slow disks add diskAllowance to a commit.
 func Timing(v *View, trip, diskAllowance time.Duration) Config {
-	stretch := func(d time.Duration) time.Duration { return d * trip / fitness.PollTrip }
+	stretch := func(d time.Duration) time.Duration {
+		return time.Duration(float64(d) * (trip.Seconds() / fitness.PollTrip.Seconds()))
+	}
 
 	c := Config{PollTimeout: trip, MaxContact: stretch(2 * PollSeldom), MinStable: time.Second, Confirm: trip + stretch(PollOften)}
 

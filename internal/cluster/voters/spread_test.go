@@ -178,7 +178,7 @@ func TestOnlyTheLessCrowdedHalfIsRescued(t *testing.T) {
 
 // The sole voter shares machine a with three nodes that have caught up. The node on machine b answers, but never catches up.
 func TestLeavingLeaderDoesNotWaitForEverForAnotherMachine(t *testing.T) {
-	for waited, want := range map[time.Duration]voters.Kind{time.Second: voters.Wait, usual.Patience: voters.Promote} {
+	for want, waited := range map[string]time.Duration{"wait": time.Second, "promote": usual.Patience} {
 		v := layOut(t, "aabaa")
 		v.Wanted = 1
 		v.Servers[1].Voter, v.Servers[2].Voter = false, false
@@ -186,7 +186,7 @@ func TestLeavingLeaderDoesNotWaitForEverForAnotherMachine(t *testing.T) {
 
 		alter(v, 3, func(p *voters.Progress) { p.Applied, p.Stable = 0, time.Time{} })
 
-		if a := usual.Next(*v); a.Kind != want {
+		if a := usual.Next(*v); a.Kind.String() != want {
 			t.Errorf("%v after the leader has asked to leave: %+v, want %s", waited, a, want)
 		}
 	}

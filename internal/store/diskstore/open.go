@@ -31,34 +31,7 @@ func Open(path string, opts Options) (*Store, error) {
 	s := &Store{path: path, maxBytes: opts.MaxBytes, writer: make(chan struct{}, 1), log: writeLog{logSettings: defaultLogSettings(opts)}}
 	s.changes.Store(newOverlay())
 
-	err := guarded(func() (err error) {
-		if !opts.Salvage {
-			if err := create(path); err != nil {
-				return err
-			}
-
-			if err := inspect(path); err != nil {
-				return err
-			}
-		}
-
-		s.db, err = open(path, opts, &s.file)
-		if err != nil {
-			return err
-		}
-
-		return s.db.View(func(tx *bbolt.Tx) error {
-			if err := checkInlineBuckets(path, tx); err != nil {
-				return err
-			}
-
-			if err := checkFormat(tx); err != nil {
-				return err
-			}
-
-			return s.recoverLog(tx, opts.Salvage)
-		})
-	})
+	err := guarded(func() error { return s.load(opts) })
 	if err != nil {
 		if s.db != nil {
 			_ = s.closeFile() // nothing was written
@@ -80,6 +53,36 @@ func Open(path string, opts Options) (*Store, error) {
 	s.MeasureSpace()
 
 	return s, nil
+}
+
+// load opens and checks the store's file, and recovers its log.
+func (s *Store) load(opts Options) (err error) {
+	if !opts.Salvage {
+		if err := create(s.path); err != nil {
+			return err
+		}
+
+		if err := inspect(s.path); err != nil {
+			return err
+		}
+	}
+
+	s.db, err = open(s.path, opts, &s.file)
+	if err != nil {
+		return err
+	}
+
+	return s.db.View(func(tx *bbolt.Tx) error {
+		if err := checkInlineBuckets(s.path, tx); err != nil {
+			return err
+		}
+
+		if err := checkFormat(tx); err != nil {
+			return err
+		}
+
+		return s.recoverLog(tx, opts.Salvage)
+	})
 }
 
 func open(path string, opts Options, file *flock.File) (*bbolt.DB, error) {

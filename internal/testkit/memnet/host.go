@@ -11,7 +11,6 @@ import (
 
 	"github.com/segue-cluster/segue/internal/base/clock"
 	"github.com/segue-cluster/segue/internal/base/runqueue"
-	"github.com/segue-cluster/segue/internal/cluster/ownership"
 )
 
 // firstEphemeral is the lowest port that is assigned automatically.
@@ -28,8 +27,6 @@ type Host struct {
 	Space func(path string) (free, total int64)
 	// Build and Platform identify the program of the nodes that start on this host afterwards. They are optional.
 	Build, Platform string
-	// Applied observes the table of this host's node after each entry of the log. It is optional, and must be set before a node starts.
-	Applied func(t *ownership.Table)
 
 	net  *Network
 	addr netip.Addr

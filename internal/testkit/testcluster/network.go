@@ -72,6 +72,8 @@ type link struct {
 	space func(path string) (free, total int64) // may be nil
 	build builds.Build
 	down  atomic.Bool
+
+	observe func(t *ownership.Table) // may be nil
 }
 
 // Build implements [builds.Simulated].
@@ -96,10 +98,10 @@ func (l *link) Sync(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Applied passes the table to [memnet.Host.Applied], unless the node was killed.
+// Applied passes the table to [Observed.Observe], unless the node was killed.
 func (l *link) Applied(t *ownership.Table) {
-	if l.host.Applied != nil && !l.down.Load() {
-		l.host.Applied(t)
+	if l.observe != nil && !l.down.Load() {
+		l.observe(t)
 	}
 }
 

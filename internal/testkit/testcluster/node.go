@@ -11,6 +11,8 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/cluster/builds"
+	"github.com/segue-cluster/segue/internal/cluster/gossip"
+	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/testkit/memnet"
 	"github.com/segue-cluster/segue/internal/text/input"
 	"github.com/segue-cluster/segue/node"
@@ -50,12 +52,23 @@ type WithLocks struct {
 	*memnet.Locks
 }
 
+// Observed is a value for Config.Network that shows a test the table of a simulated node after each entry of the log.
+type Observed struct {
+	gossip.Network // nil, or [WithLocks]
+
+	Observe func(t *ownership.Table)
+}
+
 // StartNode runs a node until ctx ends or [Node.Terminate] is called. It requires cfg.Admin.
 func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, error) {
 	n := &Node{done: make(chan struct{})}
 
 	if o.Host != nil {
 		n.link = &link{host: o.Host, space: o.Host.Space, build: builds.Build{ID: o.Host.Build, Platform: o.Host.Platform}}
+
+		if observed, ok := cfg.Network.(Observed); ok {
+			cfg.Network, n.link.observe = observed.Network, observed.Observe
+		}
 
 		if machine, ok := cfg.Network.(WithLocks); ok {
 			cfg.Network = WithLocks{link: n.link, Locks: machine.Locks}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/testkit/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -149,7 +150,7 @@ func (w *world) locate(m *machine, peers []*machine) {
 	m.site = site{host: m.name}
 
 	if c.Hosts > 0 {
-		m.site, host.Applied = c.choose(peers, w.machines), w.spread.observe
+		m.site = c.choose(peers, w.machines)
 	}
 
 	c.mu.Lock()
@@ -175,6 +176,7 @@ func (w *world) noteSites(group []*machine) {
 func (w *world) setLayout(m *machine, cfg *node.Config) {
 	if w.Layout.Hosts > 0 {
 		cfg.Zone, cfg.Machine = m.site.zone, m.site.host
+		cfg.Network = testcluster.Observed{Network: cfg.Network, Observe: w.spread.observe}
 	}
 
 	if w.Layout.Balances {

@@ -150,7 +150,7 @@ func (w *sickWorld) mirrored(ctx context.Context) error {
 }
 
 // domainOf returns the largest domain of a node whose failure the cluster must survive.
-func (w *sickWorld) domainOf(node string) site { return w.campus.domain(w.campus.siteOf(hostOf(node))) }
+func (w *sickWorld) domainOf(name string) site { return w.campus.domain(w.campus.siteOf(hostOf(name))) }
 
 // votesSpread returns an error if one host or zone has so many votes that the others lack a majority.
 func (w *sickWorld) votesSpread(ctx context.Context) error {
