@@ -79,7 +79,7 @@ func (c *Cluster) membersWith(report *request.LeasesBody) []membership.Member {
 	var list []membership.Member
 
 	c.local.Machine.View(func(t *ownership.Table) {
-		v.Table = c.live.WithProfiles(t, reported)
+		v.Table = c.local.Located(t).WithProfiles(reported)
 		list = membership.List(&v)
 	})
 

@@ -177,7 +177,7 @@ func (s *Subsystem) handOn(ctx context.Context) {
 
 		s.local.Machine.View(func(t *ownership.Table) {
 			if t.Members[s.local.ID].Draining {
-				cmds = placement.HandOn(t.WithProfiles(s.live.Restricted()), s.local.ID)
+				cmds = placement.HandOn(s.local.Located(t).WithProfiles(s.live.Restricted()), s.local.ID)
 			}
 		})
 

@@ -75,7 +75,7 @@ func (w *work) duties(ctx context.Context) {
 		if formed && !partitioned {
 			w.report(t)
 			w.hearOlderMembers(t)
-			cmds = w.decide(w.live.Profiles.Annotate(t))
+			cmds = w.decide(w.live.Profiles.Annotate(w.local.Located(t)))
 		}
 	})
 

@@ -110,7 +110,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	view.Now = time.Now()
 	view.Progress, view.Verdicts = v.progress, v.verdicts
 
-	v.local.Machine.View(func(t *ownership.Table) { view.Table = v.live.Profiles.Annotate(t.Clone()) })
+	v.local.Machine.View(func(t *ownership.Table) { view.Table = v.live.Profiles.Annotate(v.local.Located(t.Clone())) })
 	v.adjustTime(ctx, &view)
 
 	if !view.Table.Formed() {

@@ -25,7 +25,7 @@ func (s *Subsystem) Judge(f func(j *fitness.Judge, t *ownership.Table)) {
 		s.verdicts.mu.Lock()
 		defer s.verdicts.mu.Unlock()
 
-		f(s.verdicts.judge, s.WithProfiles(t, s.Restricted()))
+		f(s.verdicts.judge, s.local.Located(t).WithProfiles(s.Restricted()))
 	})
 }
 

@@ -2,7 +2,6 @@ package liveness
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -212,12 +211,4 @@ func (s *Subsystem) restrictedMembers() []request.MemberProfile {
 	})
 
 	return list
-}
-
-// WithProfiles returns a view of t with some profiles, in which every other member has at least its location.
-func (s *Subsystem) WithProfiles(t *ownership.Table, reported map[segue.NodeID]ownership.Profile) *ownership.Table {
-	profiles := maps.Clone(s.local.Located(t).Profiles)
-	maps.Copy(profiles, reported)
-
-	return t.WithProfiles(profiles)
 }

@@ -23,7 +23,7 @@ type Introductions struct {
 	tell func(node segue.NodeID, said map[string][]byte)
 
 	// locations holds the zone and machine of each node. The map is replaced under mu, and never modified.
-	locations atomic.Pointer[map[segue.NodeID]ownership.Profile]
+	locations atomic.Pointer[map[segue.NodeID]ownership.Location]
 
 	mu     sync.Mutex // guards the fields below, and calls of tell
 	starts map[segue.NodeID]uint64
@@ -37,7 +37,7 @@ func newIntroductions(tell func(node segue.NodeID, said map[string][]byte)) *Int
 	}
 
 	i := &Introductions{tell: tell, starts: map[segue.NodeID]uint64{}, older: map[segue.NodeID]uint64{}}
-	i.locations.Store(&map[segue.NodeID]ownership.Profile{})
+	i.locations.Store(&map[segue.NodeID]ownership.Location{})
 
 	return i
 }
@@ -45,7 +45,7 @@ func newIntroductions(tell func(node segue.NodeID, said map[string][]byte)) *Int
 // locate records the failure domains in a node's handshake entries, or with nil forgets them.
 func (i *Introductions) locate(node segue.NodeID, said map[string][]byte) {
 	locations := maps.Clone(*i.locations.Load())
-	locations[node] = ownership.Profile{Zone: string(said[extZone]), Machine: string(said[extMachine])}
+	locations[node] = ownership.Location{Zone: string(said[extZone]), Machine: string(said[extMachine])}
 
 	if said == nil {
 		delete(locations, node)
@@ -57,7 +57,10 @@ func (i *Introductions) locate(node segue.NodeID, said map[string][]byte) {
 // Located returns a view of t that tells which failure domains nodes share, on any node and before any profile is reported. A
 // node that has sent no handshake, or one of 0.7.0, is compared by its boot ID.
 func (n *Node) Located(t *ownership.Table) *ownership.Table {
-	return t.WithProfiles(*n.Introductions.locations.Load())
+	view := *t
+	view.Locations = *n.Introductions.locations.Load()
+
+	return &view
 }
 
 func (i *Introductions) came(peer *transport.Intro) {

@@ -17,6 +17,7 @@ func List(v *View) []Member {
 	for id, m := range v.Table.Members {
 		all[id] = memberOf(&m)
 		all[id].Profile = v.Table.Profiles[id]
+		all[id].Profile.Zone, all[id].Profile.Machine = v.Table.Location(id).Zone, v.Table.Location(id).Machine
 		all[id].Awaited = v.Table.Awaited(id) || (v.Leases[id].Awaited && v.Leases[id].Silent > firstLease && Needed(v.Table, id))
 
 		if l, ok := v.Leases[id]; ok {

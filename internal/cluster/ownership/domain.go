@@ -1,6 +1,10 @@
 package ownership
 
-import "github.com/segue-cluster/segue"
+import (
+	"cmp"
+
+	"github.com/segue-cluster/segue"
+)
 
 // A Location is a node's place in the failure domains. Empty fields are unknown.
 type Location struct {
@@ -42,12 +46,13 @@ func (l Location) Overlap(other Location) Overlap {
 }
 
 // Overlap returns the failure domain that two members share.
-func (t *Table) Overlap(a, b segue.NodeID) Overlap { return t.location(a).Overlap(t.location(b)) }
+func (t *Table) Overlap(a, b segue.NodeID) Overlap { return t.Location(a).Overlap(t.Location(b)) }
 
-func (t *Table) location(id segue.NodeID) Location {
-	p := t.Profiles[id]
+// Location returns what a view knows of a member's location. A node of 0.7.0 names it only in its profile.
+func (t *Table) Location(id segue.NodeID) Location {
+	p, named := t.Profiles[id], t.Locations[id]
 
-	return Location{Zone: p.Zone, Machine: p.Machine, Host: t.Members[id].Host}
+	return Location{Zone: cmp.Or(p.Zone, named.Zone), Machine: cmp.Or(p.Machine, named.Machine), Host: t.Members[id].Host}
 }
 
 // Reported reports whether all the given members have reported a profile. A new leader has no profiles at first,

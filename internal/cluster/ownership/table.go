@@ -66,6 +66,9 @@ type Table struct {
 	// Profiles is set only in the leader's view, see [Table.WithProfiles]. It is not
 	// replicated. A member that has reported no profile has no entry.
 	Profiles map[segue.NodeID]Profile
+	// Locations is set only in a view. It holds the zones and machines that nodes named in their handshakes, which a new leader
+	// knows before it has their profiles.
+	Locations map[segue.NodeID]Location
 }
 
 // A ClusterID is generated when a cluster forms and never changes.
@@ -268,7 +271,7 @@ func (t *Table) Active() (*Rollout, bool) {
 	return nil, false
 }
 
-// Clone returns a deep copy, except that Profiles and the Names of each loss are shared and must not be modified.
+// Clone returns a deep copy, except that Profiles, Locations and the Names of each loss are shared and must not be modified.
 func (t *Table) Clone() *Table {
 	c := *t
 	c.Shards = slices.Clone(t.Shards)

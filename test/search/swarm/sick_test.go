@@ -32,7 +32,9 @@ var sickSeeds = slices.Concat(flatSickSeeds, layoutSickSeeds)
 var flatSickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
 
 // layoutSickSeeds draw a layout, with balancing, a sick zone, jitter, general slowness or a replacement.
-var layoutSickSeeds = []uint64{500003, 500006, 500015, 500016, 500023, 500025, 810032, 810071, 810149, 810156, 810177, 830250, 830700}
+var layoutSickSeeds = []uint64{
+	500003, 500006, 500015, 500016, 500023, 500025, 810032, 810071, 810149, 810156, 810177, 830250, 830700, 831028, 831090,
+}
 
 // defaultSickSeeds draw the defaults.
 var defaultSickSeeds = []uint64{7008, 7011, 7015, 7016, 7028}
