@@ -230,14 +230,15 @@ func (t *Table) Recoverable(s segue.ShardID) (segue.NodeID, segue.Incarnation, b
 	return heir, inc, !t.Live(row.Owner, row.OwnerInc) || (row.Mirror.Session != 0 && !t.Serves(row.Owner, row.OwnerInc))
 }
 
-// Bakes reports whether a shard's owner should become its mirror after the handoff. That is so if the rollout
-// bakes or the shard has an assigned mirror, unless the owner is draining or s is a quarantined process.
+// Bakes reports whether a shard's owner should become its mirror after the handoff. That is so if the shard has an
+// assigned mirror, so that a drain never leaves its only copy with the target, or if the rollout bakes and the owner stays. It is
+// never so for a quarantined process, or a shard that a stop parks.
 func (t *Table) Bakes(s segue.ShardID) bool {
 	row := t.At(s)
 	ro, ok := t.Rollout(row.Rollout)
-	bake := ok && ro.Bake > 0 && !ro.Back() && row.Cause == CauseRollout
+	bake := ok && ro.Bake > 0 && !ro.Back() && row.Cause == CauseRollout && !t.Members[row.Owner].Draining
 
-	return (bake || !row.AssignedMirror.IsZero()) && t.Isolated(s) == nil && !t.Members[row.Owner].Draining
+	return (bake || !row.AssignedMirror.IsZero()) && t.Isolated(s) == nil && row.Cause != CauseStop
 }
 
 // Rollout returns the record of a revision.

@@ -34,6 +34,7 @@ var flatSickSeeds = slices.Concat(asyncSickSeeds, defaultSickSeeds)
 // layoutSickSeeds draw a layout, with balancing, a sick zone, jitter, general slowness or a replacement.
 var layoutSickSeeds = []uint64{
 	500003, 500006, 500015, 500016, 500023, 500025, 810032, 810071, 810149, 810156, 810177, 830250, 830700, 831028, 831090,
+	831193, 831320,
 }
 
 // defaultSickSeeds draw the defaults.
