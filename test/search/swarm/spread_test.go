@@ -44,6 +44,8 @@ func closenessOf(a, b site) closeness {
 type spreadOracle struct {
 	journal *journal
 	siteOf  func(machine string) site
+	// bakesOnly is set if the service asks for no mirrors, so that each is meant to end with its rollout.
+	bakesOnly bool
 
 	mu       sync.Mutex // guards the fields below
 	logs     map[logID]*spreadHistory
@@ -138,6 +140,10 @@ func (o *spreadOracle) follow(t *ownership.Table, h *spreadHistory, id segue.Sha
 	}
 
 	if s.Mirror.Session == 0 {
+		if _, active := t.Active(); o.bakesOnly && !active && s.AssignedMirror.IsZero() {
+			past.copies = [2]site{}
+		}
+
 		return
 	}
 

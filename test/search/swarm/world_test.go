@@ -108,6 +108,7 @@ func newWorld(t *testing.T, p plan) *world {
 	w.oracle.protected = p.Defaults
 	w.campus = newCampus(p.seed, p.Layout)
 	w.spread = newSpreadOracle(w.journal, w.campus.siteOf)
+	w.spread.bakesOnly = !w.Mirrors
 	w.publish()
 
 	if p.App.Steps > 0 {
