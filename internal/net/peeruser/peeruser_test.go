@@ -47,9 +47,7 @@ func loopbacks(t *testing.T) []string {
 	return []string{"127.0.0.1:0", "[::1]:0"}
 }
 
-func TestOwnUserPassesOnlyWhileItsSocketIsOpen(t *testing.T) {
-	t.Parallel()
-
+func TestOwnUserPassesOnlyWhileItsSocketIsOpen(t *testing.T) { // not parallel: a child process holds the socket until its exec
 	for _, addr := range loopbacks(t) {
 		client, server := connect(t, addr, func(addr string) (net.Conn, error) { return new(net.Dialer).DialContext(t.Context(), "tcp", addr) })
 		if err := peeruser.Check(server, os.Geteuid()); err != nil {
