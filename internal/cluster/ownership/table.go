@@ -232,13 +232,17 @@ func (t *Table) Recoverable(s segue.ShardID) (segue.NodeID, segue.Incarnation, b
 
 // Bakes reports whether a shard's owner should become its mirror after the handoff. That is so if the shard has an
 // assigned mirror, so that a drain never leaves its only copy with the target, or if the rollout bakes and the owner stays. It is
-// never so for a quarantined process, or a shard that a stop parks.
+// never so for a quarantined process, or a shard that a draining owner parks.
 func (t *Table) Bakes(s segue.ShardID) bool {
 	row := t.At(s)
 	ro, ok := t.Rollout(row.Rollout)
-	bake := ok && ro.Bake > 0 && !ro.Back() && row.Cause == CauseRollout && !t.Members[row.Owner].Draining
+	bake := ok && ro.Bake > 0 && !ro.Back() && row.Cause == CauseRollout
 
-	return (bake || !row.AssignedMirror.IsZero()) && t.Isolated(s) == nil && row.Cause != CauseStop
+	if t.Members[row.Owner].Draining {
+		return !row.AssignedMirror.IsZero() && t.Isolated(s) == nil && row.Cause != CauseStop
+	}
+
+	return (bake || !row.AssignedMirror.IsZero()) && t.Isolated(s) == nil
 }
 
 // Rollout returns the record of a revision.
