@@ -39,7 +39,19 @@ func Redirect(t *ownership.Table) []ownership.Command {
 		}
 	}
 
-	return slices.Concat(withdrawMirrors(t), reassign(cancelled, ownership.CauseNone, nil), RolloutMoves(t, ro, redirected))
+	return slices.Concat(withdrawMirrors(t), reassign(cancelled, ownership.CauseNone, outdatedHolds(t)), RolloutMoves(t, ro, redirected))
+}
+
+// outdatedHolds returns the shards whose load-balancing move was refused by an earlier run of its target. No drain or rollout would
+// lift those holds.
+func outdatedHolds(t *ownership.Table) (shards []segue.ShardID) {
+	for i := range t.Shards {
+		if s := &t.Shards[i]; s.Cause == ownership.CauseNone && s.Hold.Reason != "" && uint64(t.Members[s.Assigned].Inc) > s.Hold.Index {
+			shards = append(shards, segue.ShardID(i))
+		}
+	}
+
+	return shards
 }
 
 // withdrawMirrors returns the command that replaces each assigned mirror that would outlast a move and is too close to its target.
