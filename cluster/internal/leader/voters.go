@@ -308,21 +308,24 @@ func (v *votersWork) promote(ctx context.Context, id segue.NodeID, prompt bool) 
 		return v.local.Raft.Promote(ctx, id)
 	}
 
-	began := time.Now()
-	if err := v.local.Raft.Barrier(ctx); err != nil {
-		return err
-	}
+	var barrier sync.WaitGroup
+	defer barrier.Wait()
 
-	limit := local.AskTimeout + v.local.DiskAllowance()
-	if prompt {
-		limit = 2*time.Since(began) + local.SlowWrite
-	}
-
-	wait, cancel := context.WithTimeout(ctx, limit)
+	wait, cancel := v.local.WithCommits(ctx, local.AskTimeout, 2)
 	defer cancel()
 
-	for entry := v.local.Raft.Progress().Commit; clock.Pause(wait, local.UrgentPause); {
-		if status, err := v.local.StatusOf(wait, id); err == nil && status.Applied >= entry {
+	began, entry := time.Now(), v.local.Raft.Progress().LastIndex+1
+
+	// The promotion does not wait for the entry's commit, because a disk may stall at any time after its write.
+	barrier.Go(func() {
+		if v.local.Raft.Barrier(wait) == nil && prompt {
+			clock.Pause(wait, 2*time.Since(began)+local.SlowWrite)
+			cancel()
+		}
+	})
+
+	for clock.Pause(wait, local.UrgentPause) {
+		if status, err := v.local.StatusOf(wait, id); err == nil && max(status.Written, status.Applied) >= entry {
 			return v.local.Raft.Promote(ctx, id)
 		}
 	}

@@ -30,7 +30,7 @@ func (n *Node) Status() request.Status {
 		Node: n.ID, Name: n.cfg.Name.String(), Start: n.Start, Cluster: id, Generation: generation,
 		Virgin: !n.Raft.HasState(), Expect: uint8(n.cfg.Expect),
 		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1, Time: n.cfg.Time.Read(),
-		Founder: n.Promise.Founder(), SlowestWrite: n.Disks.Reported(),
+		Founder: n.Promise.Founder(), SlowestWrite: n.Disks.Reported(), Written: p.LastIndex,
 	}
 	if leader == n.ID {
 		s.SlowestWrite = max(s.SlowestWrite, n.Disks.Slowest.Load())

@@ -21,9 +21,10 @@ type Status struct {
 	Generation uint64              `msgpack:"g"`
 	Virgin     bool                `msgpack:"v"` // it has no Raft state yet
 	Expect     uint8               `msgpack:"e"`
-	Leader     segue.NodeID        `msgpack:"l"` // as far as it knows
-	Applied    uint64              `msgpack:"a"` // raft index it has applied
-	Table      uint64              `msgpack:"i"` // Raft index of the last command applied to its table
+	Leader     segue.NodeID        `msgpack:"l"`            // as far as it knows
+	Applied    uint64              `msgpack:"a"`            // raft index it has applied
+	Written    uint64              `msgpack:"lw,omitempty"` // raft index it has written; 0.7.0 omits it
+	Table      uint64              `msgpack:"i"`            // Raft index of the last command applied to its table
 	Term       uint64              `msgpack:"t"`
 	Config     uint64              `msgpack:"f"` // index of its raft configuration
 	// Contact is the time since its last contact with the leader, in milliseconds, or -1 for
