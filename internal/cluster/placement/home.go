@@ -50,7 +50,7 @@ func Home(t *ownership.Table) []ownership.Command {
 		}
 	}
 
-	return reassign(moves, ownership.CauseStop, free)
+	return append(withdrawMirrors(t, moves), reassign(moves, ownership.CauseStop, free)...)
 }
 
 // homes returns the hosts of the best standing that may serve, if they have room. It is never nil.

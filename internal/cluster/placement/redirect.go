@@ -39,7 +39,9 @@ func Redirect(t *ownership.Table) []ownership.Command {
 		}
 	}
 
-	return slices.Concat(withdrawMirrors(t), reassign(cancelled, ownership.CauseNone, outdatedHolds(t)), RolloutMoves(t, ro, redirected))
+	return slices.Concat(
+		withdrawMirrors(t, pendingMoves(t)), reassign(cancelled, ownership.CauseNone, outdatedHolds(t)), RolloutMoves(t, ro, redirected),
+	)
 }
 
 // outdatedHolds returns the shards whose load-balancing move was refused by an earlier run of its target. No drain or rollout would
@@ -54,22 +56,25 @@ func outdatedHolds(t *ownership.Table) (shards []segue.ShardID) {
 	return shards
 }
 
-// withdrawMirrors returns the command that replaces each assigned mirror that would outlast a move and is too close to its target.
-// The new owner could otherwise pair with it before [Mirrors] runs. An owner that still has to replace its mirror does this itself.
-func withdrawMirrors(t *ownership.Table) []ownership.Command {
-	var moves []ownership.Move
-
+// pendingMoves returns the moves whose owner has no mirror left to replace. An owner that has one also withdraws the assigned mirror.
+func pendingMoves(t *ownership.Table) (moves []ownership.Move) {
 	for id, s := range t.All() {
-		to := Holder(s)
-		if to == s.Owner || to == s.AssignedMirror || cmp.Or(s.Mirror.Node, to) != to {
-			continue
-		}
-
-		if receives(new(t.Members[to])) && t.Overlap(to, s.AssignedMirror) > t.Overlap(to, s.Owner) {
+		if to := Holder(s); to != s.Owner && cmp.Or(s.Mirror.Node, to) == to {
 			moves = append(moves, ownership.Move{Shard: id, To: to})
 		}
 	}
 
+	return moves
+}
+
+// withdrawMirrors returns the command that replaces each assigned mirror that would outlast a move and is too close to its target.
+// The new owner could otherwise pair with it before [Mirrors] runs.
+func withdrawMirrors(t *ownership.Table, planned []ownership.Move) []ownership.Command {
+	moves := slices.DeleteFunc(slices.Clone(planned), func(m ownership.Move) bool {
+		s := t.At(m.Shard)
+
+		return m.To == s.AssignedMirror || !receives(new(t.Members[m.To])) || t.Overlap(m.To, s.AssignedMirror) <= t.Overlap(m.To, s.Owner)
+	})
 	if len(moves) == 0 {
 		return nil
 	}
