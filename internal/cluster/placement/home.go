@@ -37,11 +37,12 @@ func Home(t *ownership.Table) []ownership.Command {
 			hosts = homes(t, record)
 		}
 
-		if s.Cause == ownership.CauseStop && slices.Contains(hosts, s.Assigned) {
+		route := routeHome(t, s, hosts)
+		if s.Cause == ownership.CauseStop && slices.Contains(slices.Concat(hosts, route), s.Assigned) {
 			continue
 		}
 
-		if to, ok := load.Take(Apart(t, s, hosts)); ok {
+		if to, ok := load.Take(route); ok {
 			moves = append(moves, ownership.Move{Shard: id, To: to})
 
 			if s.Hold.Reason != "" && t.Isolated(id) == nil { // a quarantined process keeps its hold, which records the reason
@@ -51,6 +52,22 @@ func Home(t *ownership.Table) []ownership.Command {
 	}
 
 	return append(withdrawMirrors(t, moves), reassign(moves, ownership.CauseStop, free)...)
+}
+
+// routeHome returns the best next owners of a parked shard: some of hosts, or its mirror as a stopover if the move would otherwise weaken
+// its protection. [Route] would offer no node that may not serve. A move of parked state ends the mirror, so the assigned one counts.
+func routeHome(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) []segue.NodeID {
+	direct, mirror := Apart(t, s, hosts), t.Members[s.AssignedMirror]
+	if len(direct) == 0 || protects(t, s, direct[0]) || s.Hold.Reason != "" {
+		return direct
+	}
+
+	usable := t.Serves(mirror.Node, mirror.Inc) && !mirror.Draining && mirror.Release == t.Members[s.Owner].Release
+	if usable && max(t.Overlap(s.Owner, mirror.Node), t.Overlap(mirror.Node, direct[0])) < t.Overlap(s.Owner, direct[0]) {
+		return []segue.NodeID{mirror.Node}
+	}
+
+	return direct
 }
 
 // homes returns the hosts of the best standing that may serve, if they have room. It is never nil.

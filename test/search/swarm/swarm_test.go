@@ -36,7 +36,7 @@ var ownSeeds = slices.Concat(flatSeeds, layoutSeeds)
 var flatSeeds = slices.Concat(volatileSeeds, defaultSeeds, swarmAppSeeds)
 
 // layoutSeeds draw a layout, and a step in which nodes join and leave.
-var layoutSeeds = []uint64{9054, 9064, 9119, 500036, 500090, 500142, 840333}
+var layoutSeeds = []uint64{9054, 9064, 9119, 9122, 500036, 500090, 500142, 840333}
 
 // defaultSeeds draw the defaults.
 var defaultSeeds = []uint64{7009, 7020, 7023, 7025, 7038, 7047, 7050, 7067, 7082, 7097}
