@@ -117,6 +117,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		return voters.Action{}, even, false
 	}
 
+	view.Wanted = v.Wanted() // the cluster may have formed during the polls
 	view.Joining = v.admissions.within(local.FenceCommits * v.local.DiskAllowance())
 
 	return v.timing(&view).Next(view), even, true
