@@ -41,19 +41,24 @@ func Route(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) []segue
 	}
 
 	ro, active := t.Active()
-	release, shared := t.Members[s.Owner].Release, t.Overlap(s.Owner, direct[0])
+	release := t.Members[s.Owner].Release
 	returns := active && release == ro.To && s.Cause != ownership.CauseDrain
 
 	stopovers := withHeadroom(t, Hosts(t, func(m *ownership.Member) bool {
 		suits := m.Release == release || (returns && m.Release == ro.From)
 
-		return suits && m.Node != s.Owner && max(t.Overlap(s.Owner, m.Node), t.Overlap(m.Node, direct[0])) < shared
+		return suits && m.Node != s.Owner && separates(t, m.Node, s.Owner, direct[0])
 	}))
 	if len(stopovers) == 0 {
 		return direct
 	}
 
 	return prefer(Farthest(t, s.Owner, stopovers), func(id segue.NodeID) bool { return id == s.Mirror.Node })
+}
+
+// separates reports whether a stopover shares less with both ends of a move than those share with each other.
+func separates(t *ownership.Table, stopover, from, to segue.NodeID) bool {
+	return max(t.Overlap(from, stopover), t.Overlap(stopover, to)) < t.Overlap(from, to)
 }
 
 // improvable reports whether a shard that is [misdirected] has a better route to hosts, as after a failover or a join.

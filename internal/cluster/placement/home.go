@@ -63,7 +63,7 @@ func routeHome(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) []s
 	}
 
 	usable := t.Serves(mirror.Node, mirror.Inc) && !mirror.Draining && mirror.Release == t.Members[s.Owner].Release
-	if usable && max(t.Overlap(s.Owner, mirror.Node), t.Overlap(mirror.Node, direct[0])) < t.Overlap(s.Owner, direct[0]) {
+	if usable && separates(t, mirror.Node, s.Owner, direct[0]) {
 		return []segue.NodeID{mirror.Node}
 	}
 
