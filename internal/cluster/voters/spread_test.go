@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/cluster/fitness"
 	"github.com/segue-cluster/segue/internal/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/cluster/voters"
 )
@@ -199,6 +200,31 @@ func TestOnlyTheMateOfALeavingVoterMustWritePromptly(t *testing.T) {
 
 		if a := usual.Next(*v); a.Kind != voters.Promote || a.Prompt != want {
 			t.Errorf("on machines %s, with the second voter leaving: %+v, want a promotion with Prompt %t", machines, a, want)
+		}
+	}
+}
+
+// The third voter has asked to leave, and the only standby has yet to catch up.
+func TestLeavingVoterThatMissesPollsKeepsItsVoteWhileItRuns(t *testing.T) {
+	for name, tt := range map[string]struct {
+		voter, standby fitness.Verdict
+		want           voters.Kind
+	}{
+		"both run":            {fitness.Slow, fitness.Slow, voters.Wait},
+		"the voter is dead":   {fitness.Unreachable, fitness.Slow, voters.Remove},
+		"the standby is dead": {fitness.Slow, fitness.Unreachable, voters.Remove},
+	} {
+		v := rest(t)
+		v.Servers = v.Servers[:4]
+		forget(v, 5)
+		v.Leaving[node(3)] = now.Add(-2 * time.Second)
+
+		alter(v, 3, miss(3))
+		alter(v, 4, miss(3))
+		v.Verdicts[node(3)], v.Verdicts[node(4)] = tt.voter, tt.standby
+
+		if a := usual.Next(*v); a.Kind != tt.want || (a.Kind == voters.Remove && a.Node != node(3)) {
+			t.Errorf("%s: %+v, want %s for the third voter", name, a, tt.want)
 		}
 	}
 }
